@@ -89,6 +89,10 @@ bool esk_log_shard_has_stored_losses(const struct esk_log_shard *shard);
 bool esk_partition_flush(struct esk_partition *partition);
 /* Returns the log end including uncommitted entries: an offset, or an index for a state machine. */
 uint64_t esk_partition_stored_end(const struct esk_partition *partition);
+/* Like esk_partition_stored_end, for the applied entries. */
+uint64_t esk_partition_applied_end(const struct esk_partition *partition);
+/* Returns the term of the last stored entry, or 0 if a salvage may have made it up. */
+uint64_t esk_partition_stored_term(const struct esk_partition *partition);
 
 /* Makes a leader a follower, because too many of its followers are lost. Does nothing on a replica
  * in another role. */

@@ -205,6 +205,9 @@ static void describe_log(struct job *job, struct name name) {
         esk_plan_note(plan, "Until all nodes are upgraded, a plan shows neither undecided "
                             "transactions nor where a log starts.");
     }
+    for (size_t i = 0; loss->remedy == ESK_LOSS_RESTART && i < loss->damaged.count; i++) {
+        esk_plan_lose(row, loss->damaged.at[i].first, loss->damaged.at[i].end);
+    }
     if (loss->remedy == ESK_LOSS_SURVIVOR && esk_partition_loss_has_damage(loss)) {
         for (size_t i = 0; i < loss->damaged.count; i++) { /* An object repairs its damage. */
             esk_plan_lose(row, ESK_MAX(loss->damaged.at[i].first, uploads->end_offset),

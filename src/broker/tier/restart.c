@@ -41,7 +41,7 @@ struct job {
     struct esk_remote_owner owner;
     uint64_t topic_id, group_id;
     bool has_uploads;
-    bool has_last_copies; /* The store has lost an object whose records the survivor has. */
+    struct esk_offset_set lost_objects;
     struct esk_arena arena;
     struct esk_buffer commits; /* An array of struct group_commit. */
     struct esk_buffer manifest_bytes;
@@ -64,6 +64,7 @@ static void answer(struct esk_mail *mail) {
         esk_block_release(entries[i].payload);
     }
     esk_buffer_fini(&job->entries);
+    esk_offset_set_fini(&job->lost_objects);
     esk_buffer_fini(&job->commits);
     esk_buffer_fini(&job->manifest_bytes);
     esk_manifest_destroy(job->copy.manifest);
@@ -246,19 +247,37 @@ static enum esk_err keep_uploads(struct job *job) {
                           "give the uploads up with --without-uploads");
 }
 
-/* Decides between the survivor and the uploads. */
+/* Returns whether the uploads reach beyond the survivor's log, or have a later epoch. The rest of
+ * that log was then never acknowledged. The epochs of an earlier cluster do not count. */
+static bool are_uploads_newer(const struct job *job) {
+    const struct esk_manifest *manifest = job->copy.manifest;
+    const struct esk_manifest_items *items = &manifest->items;
+    const struct esk_manifest_item *last =
+        items->count > 0 ? &items->at[items->count - 1] : nullptr;
+    return manifest->end_offset > job->loss->end_offset ||
+           (last != nullptr && last->end_offset > manifest->restored_offset &&
+            job->loss->last_term > 0 && last->last_epoch > (int64_t)job->loss->last_term);
+}
+
+/* Decides between the survivor and the uploads, which replace it only if they have its records. */
 static void complete_plan(struct job *job) {
     struct esk_partition_loss *loss = job->loss;
     const uint64_t start = job->restart->start_offset, end = job->restart->end_offset;
     const bool takes_uploads = start < end && !loss->without_uploads;
+    const bool has_last_copies =
+        loss->extent.local_offset < loss->end_offset &&
+        esk_offset_set_count_in(&job->lost_objects, loss->extent.local_offset, loss->end_offset) >
+            0;
     if (loss->remedy == ESK_LOSS_SURVIVOR && !loss->awaits_gap && takes_uploads &&
-        end > loss->end_offset && !job->has_last_copies && choose_node(job) != 0) {
+        are_uploads_newer(job) && !has_last_copies && choose_node(job) != 0) {
         loss->remedy = ESK_LOSS_RESTART;
     }
     if (loss->remedy == ESK_LOSS_RESTART) {
         loss->node = is_repeated(job) ? loss->node : choose_node(job);
         loss->extent = (struct esk_replica_extent){start, end, .uploaded_end = end};
         loss->end_offset = takes_uploads ? end : start;
+        esk_offset_set_remove(&loss->damaged, 0, UINT64_MAX);
+        esk_offset_set_add_all(&loss->damaged, &job->lost_objects);
         loss->transactions.size = 0; /* Only decided transactions are uploaded. */
     }
     esk_manifest_find_gaps(job->copy.manifest, &job->restart->gaps);
@@ -307,22 +326,25 @@ static void on_manifest(struct esk_mail *mail) {
     }
 }
 
-/* Uploads that reach beyond the survivor's log replace it, so they must have its records. */
-static enum esk_err find_last_copies(struct job *job, struct esk_tier *tier) {
+/* A plan finds the lost objects that a restart would give up. The restart then drops only those. */
+static enum esk_err find_lost_objects(struct job *job, struct esk_tier *tier) {
     struct esk_partition_loss *loss = job->loss;
-    const struct esk_manifest *manifest = job->copy.manifest;
-    const struct esk_offset_range local = {
-        ESK_MAX(loss->extent.local_offset, job->copy.start_offset), loss->end_offset};
-    if (!job->is_plan || manifest->end_offset <= local.end || local.first >= local.end) {
-        return ESK_OK;
+    struct esk_manifest *manifest = job->copy.manifest;
+    const struct esk_remote_location location = {.tier = tier, .owner = job->owner};
+    enum esk_err err = ESK_OK;
+    if (job->is_plan && !loss->without_uploads &&
+        (loss->remedy == ESK_LOSS_RESTART || are_uploads_newer(job))) {
+        ESK_CLEANUP(esk_manifest_items_fini) struct esk_manifest_items items = {};
+        esk_manifest_items_append(&items, manifest->items.at, manifest->items.count);
+        err = esk_remote_remove_lost(&location, &items,
+                                     (struct esk_offset_range){job->copy.start_offset, UINT64_MAX},
+                                     &job->lost_objects, &loss->error);
     }
-    ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {};
-    ESK_CLEANUP(esk_manifest_items_fini) struct esk_manifest_items items = {};
-    esk_manifest_items_append(&items, manifest->items.at, manifest->items.count);
-    const enum esk_err err =
-        esk_remote_remove_lost(&(struct esk_remote_location){.tier = tier, .owner = job->owner},
-                               &items, local, &lost, &loss->error);
-    job->has_last_copies = lost.count > 0;
+    for (size_t i = 0; !job->is_plan && i < loss->damaged.count && err == ESK_OK; i++) {
+        ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {};
+        err = esk_remote_remove_lost(&location, &manifest->items, loss->damaged.at[i], &lost,
+                                     &loss->error);
+    }
     return err;
 }
 
@@ -334,7 +356,7 @@ static void fetch_manifest(struct esk_mail *mail) {
     enum esk_err err = esk_manifest_fetch(tier_manager->tier, &view.tier_state, &job->owner,
                                           &job->manifest_bytes, &job->copy, &job->loss->error);
     eski_catalogue_view_fini(&view);
-    err = err ? err : find_last_copies(job, tier_manager->tier);
+    err = err ? err : find_lost_objects(job, tier_manager->tier);
     if (err != ESK_OK && err != ESK_ERR_NOT_FOUND && !job->loss->without_uploads) {
         esk_wrap(&job->loss->error, "its manifest cannot be read; repair the object store, or give "
                                     "the uploads up with --without-uploads");

@@ -13,8 +13,9 @@ struct esk_restart {
 };
 
 /* Reads the partition's stored manifest, and changes nothing but `restart`. A survivor gives way to
- * a restart if the uploads have all its records and more, and a lost one gets loss.uploads. Fails
- * with ESK_ERR_CONFLICT if the partition cannot restart and must, and with ESK_ERR_COLD_STORAGE. */
+ * a restart if the uploads are newer and have its records, and a lost one gets loss.uploads. A
+ * restart gets the offsets of lost objects as loss.damaged. Fails with ESK_ERR_CONFLICT if the
+ * partition cannot restart and must, and with ESK_ERR_COLD_STORAGE. */
 void esk_broker_plan_restart(struct esk_broker_shard *shard, struct esk_restart *restart);
 /* Applies ESK_LOSS_RESTART. If it fails halfway, the next plan completes it. */
 void esk_broker_restart(struct esk_broker_shard *shard, struct esk_restart *restart);

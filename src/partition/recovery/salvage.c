@@ -351,6 +351,9 @@ static enum esk_err derive_state(struct esk_partition *partition, enum source so
                     esk_journal_recovery_last_index(shard->recovery, partition->group_id));
     }
     checkpoint.applied_term = state->term = ESK_MAX(ESK_MAX(state->term, end.leader_epoch), 1);
+    if (end.leader_epoch > 0 && !shard->options.salvage->accepts_loss) {
+        checkpoint.applied_term = end.leader_epoch; /* A plan compares the replicas' logs by it. */
+    }
     state->commit_index = checkpoint.applied_index;
     state->configuration.index = checkpoint.applied_index;
     state->install_index = 0;

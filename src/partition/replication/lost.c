@@ -102,6 +102,18 @@ uint64_t esk_partition_stored_end(const struct esk_partition *partition) {
     return end;
 }
 
+uint64_t esk_partition_applied_end(const struct esk_partition *partition) {
+    return partition->machine != nullptr ? partition->applied_index : partition->next_offset;
+}
+
+/* A partition with records gets the epoch of its last batch from a salvage. */
+uint64_t esk_partition_stored_term(const struct esk_partition *partition) {
+    const bool may_be_salvaged =
+        esk_partition_is_lost(partition) &&
+        partition->recovered.configuration.index == partition->durable_index;
+    return partition->machine != nullptr && may_be_salvaged ? 0 : partition->durable_term;
+}
+
 void esk_log_shard_set_muted(struct esk_log_shard *shard, bool is_muted) {
     size_t position = 0;
     shard->replicas.is_muted = is_muted;

@@ -16,8 +16,8 @@ struct eski_volume_replica {
     bool is_lost;
     bool is_left_out;     /* A backup has the node's journal, but not this replica's files. */
     bool awaits_snapshot; /* It has deleted its segments to make room for its leader's. */
-    /* Its state may have been derived from damaged files. It then has its node's current term and
-     * its former index, whatever records remain. */
+    /* Its state may have been derived from damaged files. It may then have its node's current term
+     * and its former index, whatever records remain. */
     bool may_be_salvaged;
     uint32_t voter_count;
 };

@@ -213,6 +213,7 @@ static void all_inspected(struct esk_rpc_round *round) {
     loss->node = job->inventory.best_node;
     loss->is_node_lost = job->inventory.best.is_lost;
     loss->end_offset = job->inventory.best.end;
+    loss->last_term = job->inventory.best.last_term;
     loss->awaits_gap =
         loss->node != 0 && loss->placement.restart_epoch > 0 && loss->end_offset == 0;
     if (!eski_replica_inventory_has_sound_majority(&job->inventory)) {

@@ -11,7 +11,7 @@
 
 enum esk_loss_remedy {
     ESK_LOSS_NONE,
-    ESK_LOSS_SURVIVOR, /* No intact majority is left, so the longest live log continues alone. */
+    ESK_LOSS_SURVIVOR, /* No intact majority is left, so the newest live log continues alone. */
     ESK_LOSS_RESTART,  /* A new replica continues from the uploads (broker/tier/restart.h). */
     ESK_LOSS_HOLES,    /* Some offsets are damaged on every live replica. */
 };
@@ -28,6 +28,7 @@ struct esk_partition_loss {
     bool is_node_lost;  /* The replica that continues has lost data itself. */
     bool awaits_gap;    /* An interrupted restart has left that replica empty. */
     uint64_t term;
+    uint64_t last_term; /* Of that replica's last entry; 0 if it is unknown. */
     struct esk_replica_extent extent;
     uint64_t end_offset;           /* For an offset partition, a Raft index. */
     struct esk_buffer uploads;     /* The stored manifest, if a lost survivor may need it. */

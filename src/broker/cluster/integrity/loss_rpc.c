@@ -30,6 +30,8 @@ static void serde_request(struct esk_serde *serde, struct esk_rpc *rpc) {
 static void serde_loss(struct esk_serde *serde, struct esk_rpc *rpc) {
     struct eski_loss_rpc *call = call_of(rpc);
     serde_replica(serde, rpc);
+    ESK_SERDE(serde, call->replica.applied_end);
+    ESK_SERDE(serde, call->replica.last_term);
     ESK_SERDE(serde, call->term);
     ESK_SERDE(serde, call->extent.start_offset);
     ESK_SERDE(serde, call->extent.local_offset);
@@ -114,6 +116,8 @@ static void serve_inspection(struct esk_rpc *rpc, struct esk_partition *) {
             .votes = esk_configuration_has_voter(&members, esk_partition_replica(partition)),
             .voter_count = esk_configuration_voter_count(&members),
             .end = esk_partition_stored_end(partition),
+            .applied_end = esk_partition_applied_end(partition),
+            .last_term = esk_partition_stored_term(partition),
         };
     }
     if (partition != nullptr && rpc->kind == &esk_replica_loss_rpc &&

@@ -11,13 +11,15 @@ struct eski_inventoried_replica {
     bool votes;           /* The replica is a voter in its own configuration. */
     uint32_t voter_count; /* The number of voters in that configuration. */
     uint64_t end;
-    uint64_t lacking; /* How many offsets below `end` its files lack or are known to have lost. */
+    uint64_t applied_end;
+    uint64_t last_term; /* Of the log's last entry; 0 if it is unknown. */
+    uint64_t lacking;   /* How many offsets below `end` its files lack or are known to have lost. */
 };
 
 /* The summary of the replicas that were added so far. It starts zeroed. */
 struct eski_replica_inventory {
     uint32_t sound_voters, voter_count;
-    /* The node with the longest log, or 0. A sound replica wins a tie, and else the most complete.
+    /* The node with the newest log, or 0. A sound replica wins a tie, and else the most complete.
      */
     uint32_t best_node;
     struct eski_inventoried_replica best;
