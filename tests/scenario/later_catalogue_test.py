@@ -263,6 +263,14 @@ def test_a_deletion_that_was_undone_stays_undone(start, store, backup, bring_bac
     assert topics(new.start()) == {"t", "plain"}
 
 
+def test_the_previous_release_restores_from_the_copy(start, make_broker, options, store):
+    lose(start(), store)
+    heir = make_broker(*options, start=False)
+    heir.program = released_broker(PREVIOUS_RELEASE)
+    assert heir.start().client().post("/admin/tier/restore", {}).status == 200
+    assert heir.client().values("t") == [value(n) for n in range(4)]
+
+
 def test_the_copy_has_only_entries_of_the_previous_release(start, store):
     """That release applies each entry to a scratch catalogue, and restores the marked kinds."""
     lose(start(), store)
