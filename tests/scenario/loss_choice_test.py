@@ -103,8 +103,10 @@ def test_a_restart_lists_a_lost_object(make_cluster, data_root, first):
     store = data_root / "store"
     cluster = tiered_cluster(make_cluster, store, tiered=True, replicas=1)
     owner = cluster.leader("t")
-    write(owner, 0, 16)
-    until(lambda: len(bucket.objects(owner.client())) == 3)
+    write(owner, 0, 1)
+    for end in 5, 10, 15:  # Segments that wait together would share an object.
+        write(owner, end - 4, end + 1)
+        until(lambda end=end: bucket.figures(owner.client()).get("cold_end_offset") == end)
     bucket.wait_until_listed(store, owner.client())
     owner.kill9()
     [path] = store.rglob(f"{first:020}-*.records")
