@@ -50,12 +50,20 @@ bool esk_log_shard_drops_entries(const struct esk_log_shard *shard);
 enum esk_err esk_log_shard_preserve_journal(const struct esk_log_shard *shard, const char *target,
                                             struct esk_error *error);
 
+/* A hole looks like compaction once it is made, so `record` is first told its offsets. */
+struct esk_loss_recorder {
+    enum esk_err (*record)(void *context, uint64_t group_id, uint64_t start_offset,
+                           uint64_t end_offset, struct esk_error *error);
+    void *context;
+};
+
 /* These two are for a record partition, like the functions of gap.h. The first turns missing
  * segments into holes, and with `verifies` reads the other segments to do the same with their
  * damage. It adds the lost offsets to the plan, and the transactions whose markers they may have
- * had. */
+ * had. `recorder` may be nullptr. */
 struct esk_plan_partition;
 enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
+                                const struct esk_loss_recorder *recorder,
                                 struct esk_plan_partition *planned, struct esk_error *error);
 /* Adds the log's other offsets between these bounds, its lost end, and its open transactions. Call
  * it after esk_partition_take_uploads: the offsets between the last upload and the first local

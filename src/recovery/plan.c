@@ -189,14 +189,17 @@ void esk_plan_bind(struct esk_recovery_plan *plan, const void *bytes, size_t siz
     plan->binding += esk_hash64(bytes, size);
 }
 
-uint64_t esk_plan_count_kept(const struct esk_recovery_plan *plan) {
-    uint64_t count = 0;
+uint64_t esk_plan_hash_kept(const struct esk_recovery_plan *plan) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer text = {0};
     EACH(struct esk_plan_partition *, partition, &plan->partitions) {
+        esk_buffer_format(&text, "%s %" PRIu32, (*partition)->topic, (*partition)->number);
         EACH(struct esk_plan_range, range, &(*partition)->kept) {
-            count += range->end_offset - range->start_offset;
+            esk_buffer_format(&text, " %" PRIu64 "-%" PRIu64, range->start_offset,
+                              range->end_offset);
         }
+        esk_buffer_u8(&text, '\n');
     }
-    return count;
+    return text.size > 0 ? esk_hash64(text.data, text.size) : 0;
 }
 
 /* --- Printing a plan --- */

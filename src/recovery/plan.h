@@ -40,7 +40,10 @@ struct esk_recovery_plan {
     struct esk_buffer partitions; /* Pointers to struct esk_plan_partition, by topic and number. */
     struct esk_buffer notes;      /* Pointers to texts, in alphabetical order. */
     uint64_t binding;             /* The sum of the hashes that esk_plan_bind has added. */
-    const char *accepted_id;      /* The id that `esker recover` was given, if any; borrowed. */
+    /* The others are for `esker recover`, and the ids are borrowed. */
+    const char *accepted_id; /* The id that the command was given, if any. */
+    const char *required_id; /* The id that the run on the disk must arrive at. */
+    bool may_lack_successor; /* Other clusters in the store could not be read. */
 };
 
 void esk_plan_fini(struct esk_recovery_plan *plan);
@@ -74,8 +77,8 @@ void esk_plan_note(struct esk_recovery_plan *plan, const char *format, ...);
  * from. If applying the plan changes those bytes, the id cannot be used twice. */
 void esk_plan_bind(struct esk_recovery_plan *plan, const void *bytes, size_t size);
 
-/* Returns the number of kept offsets in all partitions. */
-uint64_t esk_plan_count_kept(const struct esk_recovery_plan *plan);
+/* Returns a hash of the partitions' names and kept offsets. */
+uint64_t esk_plan_hash_kept(const struct esk_recovery_plan *plan);
 void esk_plan_id(const struct esk_recovery_plan *plan, char id[ESK_PLAN_ID_BYTES]);
 /* Appends a table with a line for each partition, and then the notes. It does not show the id. */
 void esk_plan_write_text(const struct esk_recovery_plan *plan, struct esk_buffer *text);

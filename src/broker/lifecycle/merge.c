@@ -136,7 +136,8 @@ static enum esk_err mend_replica(struct merge *merge, struct esk_partition *part
         return ESK_OK;
     }
     esk_group_partition(&topic->groups, group_id, &number);
-    return esk_partition_mend(partition, eski_has_folder(options->platform, mark),
+    const struct esk_loss_recorder recorder = {eski_resumed_loss_record, merge->broker};
+    return esk_partition_mend(partition, eski_has_folder(options->platform, mark), &recorder,
                               esk_plan_partition(options->plan, topic->name, number), merge->error);
 }
 

@@ -106,7 +106,11 @@ static void record_all_commits(struct eski_reconciliation *work) {
 static enum esk_err choose_offsets(struct eski_reconciliation *work, struct esk_error *error) {
     list_logs(work);
     record_all_commits(work);
-    enum esk_err err = eski_reconcile_read_manifests(work, error);
+    /* A merge's holes precede the choice of the uploads, and all others follow it. */
+    const bool is_merged = work->broker->options.is_restored;
+    enum esk_err err = is_merged ? eski_resumed_losses_read(work, error) : ESK_OK;
+    err = err ? err : eski_reconcile_read_manifests(work, error);
+    err = err || is_merged ? err : eski_resumed_losses_read(work, error);
     err = err ? err : eski_resumed_logs_read(work, error);
     err = err ? err : eski_reconcile_stored_commits(work, error);
     for (size_t i = 0; i < work->log_count; i++) {
@@ -198,7 +202,7 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
     }
     esk_tier_destroy(work->tier);
     work->tier = nullptr;
-    return err;
+    return err ? err : eski_plan_check(broker, error);
 }
 
 /* --- Correcting committed offsets to match the recovered logs --- */

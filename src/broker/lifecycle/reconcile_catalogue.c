@@ -163,6 +163,9 @@ static struct esk_uuid find_successor(const struct esk_broker *broker, struct es
             newest_ms = other.time_ms;
         }
     }
+    if (!is_complete && broker->options.plan != nullptr) {
+        broker->options.plan->may_lack_successor = true;
+    }
     if (!is_complete) {
         eski_plan_note(broker,
                        "Some other clusters in the store cannot be read. If one is an earlier "

@@ -89,13 +89,18 @@ bool eski_reconcile_leaves_uploads(const struct esk_broker *broker);
 enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work, struct esk_error *error);
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error);
 
-/* --- The folder `resumed`, which prevents a second gap (reconcile_resumed.c) --- */
+/* --- The folder `resumed`, with what an attempt's changes hide (reconcile_resumed.c) --- */
 
 /* Gives each log that an interrupted attempt has resumed the offsets of that attempt. */
 enum esk_err eski_resumed_logs_read(struct eski_reconciliation *work, struct esk_error *error);
 /* Durably records the offsets of all logs, before any log changes. */
 enum esk_err eski_resumed_logs_record(const struct eski_reconciliation *work,
                                       struct esk_error *error);
+/* The function of a struct esk_loss_recorder, whose context is the broker. */
+enum esk_err eski_resumed_loss_record(void *context, uint64_t group_id, uint64_t start_offset,
+                                      uint64_t end_offset, struct esk_error *error);
+/* Adds the recorded losses to the plan, if there is one. */
+enum esk_err eski_resumed_losses_read(struct eski_reconciliation *work, struct esk_error *error);
 /* Called once nothing repeats the recovery. */
 void eski_resumed_logs_forget(struct esk_platform *platform, const char *data_folder);
 
@@ -193,6 +198,9 @@ void eski_plan_cluster(const struct eski_reconciliation *work);
 /* Turns the partition's damage into holes, and adds what it keeps and loses. */
 enum esk_err eski_plan_log(const struct eski_reconciliation *work,
                            const struct eski_reconciled_log *row, struct esk_error *error);
+/* Returns ESK_ERR_CONFLICT if the run on the disk has arrived at another plan than it was to apply.
+ */
+enum esk_err eski_plan_check(const struct esk_broker *broker, struct esk_error *error);
 /* Logs the partition's part of the plan that the first start after --restore has just applied. */
 void eski_plan_report(const struct eski_reconciliation *work,
                       const struct eski_reconciled_log *row);

@@ -145,9 +145,25 @@ enum esk_err eski_plan_log(const struct eski_reconciliation *work,
     struct esk_plan_partition *planned =
         esk_plan_partition(options->plan, row->topic->name, row->number);
     const bool is_verified = options->is_restored; /* The collector has audited it. */
-    enum esk_err err = esk_partition_mend(row->partition, !is_verified, planned, error);
+    const struct esk_loss_recorder recorder = {eski_resumed_loss_record, work->broker};
+    enum esk_err err = esk_partition_mend(row->partition, !is_verified, &recorder, planned, error);
     plan_kept(options->plan, row);
     return err;
+}
+
+enum esk_err eski_plan_check(const struct esk_broker *broker, struct esk_error *error) {
+    const struct esk_recovery_plan *plan = broker->options.plan;
+    char id[ESK_PLAN_ID_BYTES];
+    if (plan == nullptr || plan->required_id == nullptr) {
+        return ESK_OK;
+    }
+    esk_plan_id(plan, id);
+    return strcmp(id, plan->required_id) == 0
+               ? ESK_OK
+               : esk_fail(error, ESK_ERR_CONFLICT,
+                          "the recovery has stopped, because its result would differ from the "
+                          "accepted plan; check the disks and tiered storage, and repeat the "
+                          "command, which prints a new plan if the difference remains");
 }
 
 /* Each partition is logged at once, because a repeated start cannot tell what it has taken. */

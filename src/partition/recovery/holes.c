@@ -74,7 +74,17 @@ static enum esk_err find_spares(struct esk_partition *partition, const struct es
     return err;
 }
 
-enum esk_err eski_holes_make(struct esk_partition *partition, struct esk_offset_set *lost,
+enum esk_err eski_holes_record(const struct esk_partition *partition,
+                               const struct esk_loss_recorder *recorder,
+                               struct esk_offset_range range, struct esk_error *error) {
+    return recorder != nullptr && range.first < range.end
+               ? recorder->record(recorder->context, partition->group_id, range.first, range.end,
+                                  error)
+               : ESK_OK;
+}
+
+enum esk_err eski_holes_make(struct esk_partition *partition,
+                             const struct esk_loss_recorder *recorder, struct esk_offset_set *lost,
                              struct esk_error *error) {
     ESK_ASSERT(partition->machine == nullptr);
     ESK_ASSERT(partition->group == nullptr);
@@ -90,6 +100,12 @@ enum esk_err eski_holes_make(struct esk_partition *partition, struct esk_offset_
         if (esk_offset_set_count_in(lost, segment->base_offset, segment->end_offset) > 0) {
             spares.size = 0;
             err = find_spares(partition, segment, lost, &spares, error);
+            for (size_t j = 0; err == ESK_OK && j < lost->count; j++) {
+                const struct esk_offset_range hole = {
+                    ESK_MAX(lost->at[j].first, segment->base_offset),
+                    ESK_MIN(lost->at[j].end, segment->end_offset)};
+                err = eski_holes_record(partition, recorder, hole, error);
+            }
             err = err ? err : rewrite(partition, i, &holes, &spares, error);
         }
     }

@@ -182,14 +182,27 @@ static enum esk_err leave_to_store(struct esk_partition *partition,
     return ESK_OK;
 }
 
+static struct esk_offset_range lost_beginning(const struct esk_partition *partition) {
+    const struct eski_partition_recovery *recovery = partition->recovery;
+    if (recovery->was_lost) { /* Its files do not tell a missing first segment from a trim. */
+        return (struct esk_offset_range){0, partition->log_start};
+    }
+    return recovery->has_raised_log_start || recovery->is_from_files
+               ? (struct esk_offset_range){recovery->true_log_start, partition->log_start}
+               : (struct esk_offset_range){0};
+}
+
 enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
+                                const struct esk_loss_recorder *recorder,
                                 struct esk_plan_partition *planned, struct esk_error *error) {
     struct eski_partition_recovery *recovery = partition->recovery;
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set lost = {0};
     enum esk_err err = find_lost(partition, verifies, &lost, error);
     err = err ? err : leave_to_store(partition, planned, &lost, error);
     err = err ? err : eski_objects_drop_lost(partition, error);
-    err = err || lost.count == 0 ? err : eski_holes_make(partition, &lost, error);
+    err = err || lost.count == 0 ? err : eski_holes_make(partition, recorder, &lost, error);
+    const struct esk_offset_range beginning = lost_beginning(partition);
+    err = err ? err : eski_holes_record(partition, recorder, beginning, error);
     if (err != ESK_OK) {
         return err;
     }
@@ -200,11 +213,7 @@ enum esk_err esk_partition_mend(struct esk_partition *partition, bool verifies,
             eski_producers_forget_lost(&partition->producers, lost.at[i].first, lost.at[i].end);
         planned->revives_values |= (partition->settings.cleanup_policy & ESK_CLEANUP_COMPACT) != 0;
     }
-    if (recovery->was_lost) { /* Its files do not tell a missing first segment from a trim. */
-        esk_plan_lose(planned, 0, partition->log_start);
-    } else if (recovery->has_raised_log_start || recovery->is_from_files) {
-        esk_plan_lose(planned, recovery->true_log_start, partition->log_start);
-    }
+    esk_plan_lose(planned, beginning.first, beginning.end);
     const struct esk_plan_transaction *undecided = (const void *)recovery->undecided.data;
     for (size_t i = 0; i < recovery->undecided.size / sizeof(*undecided); i++) {
         esk_plan_add_transaction(planned, undecided[i]);

@@ -178,9 +178,15 @@ enum esk_err eski_segment_seal_file(const struct esk_partition *partition, struc
 
 /* --- holes.c --- */
 
+/* Tells the recorder, if there is one, the offsets of `range`, unless that is empty. */
+enum esk_err eski_holes_record(const struct esk_partition *partition,
+                               const struct esk_loss_recorder *recorder,
+                               struct esk_offset_range range, struct esk_error *error);
+
 /* Rewrites each segment that has offsets of `lost`, so that it keeps its intact batches and gets
  * the spare ones, which are removed from `lost`. The old file is first copied to lost/. */
-enum esk_err eski_holes_make(struct esk_partition *partition, struct esk_offset_set *lost,
+enum esk_err eski_holes_make(struct esk_partition *partition,
+                             const struct esk_loss_recorder *recorder, struct esk_offset_set *lost,
                              struct esk_error *error);
 
 /* --- lost_markers.c --- */

@@ -72,9 +72,11 @@ static void a_damaged_batch_becomes_a_hole(void **state) {
     struct esk_plan_partition *planned = esk_plan_partition(&plan, "t", 0);
     node_of(world, 0, ".segment")->bytes[4096 + 100] ^= 1;
     assert_int_equal(world_recover(world), ESK_OK);
-    assert_int_equal(esk_partition_mend(world->partitions[0], true, planned, nullptr), ESK_OK);
-    esk_plan_keep(planned, 0, 60);
-    assert_int_equal(esk_plan_count_kept(&plan), 59);
+    assert_int_equal(esk_partition_mend(world->partitions[0], true, nullptr, planned, nullptr),
+                     ESK_OK);
+    const struct esk_plan_range *lost = (const void *)planned->lost.data;
+    assert_int_equal(planned->lost.size, sizeof(*lost));
+    assert_int_equal(lost->end_offset - lost->start_offset, 1);
     esk_plan_fini(&plan);
     assert_int_equal(world_open(world), ESK_OK);
     assert_int_equal(world_crash(world), ESK_OK);

@@ -24,8 +24,7 @@ enum eski_restore_stage : uint8_t {
     ESKI_RESTORE_ACCEPTED = 6,   /* The plan is accepted, and any file may have changed. */
 };
 
-/* A recovery's declaration is this prefix, its plan's id, a colon and its number of kept offsets.
- */
+/* A recovery's declaration is this prefix, its plan's id, a colon and what was accepted. */
 #define ESKI_RECOVERY_PREFIX "recover:"
 
 struct eski_moved_node {
