@@ -52,11 +52,18 @@ void esk_partition_lend_tier(struct esk_partition *partition, struct esk_tier *t
 enum esk_err esk_partition_check_uploads(const struct esk_partition *partition,
                                          const struct esk_manifest *manifest, uint64_t start_offset,
                                          struct esk_error *error);
+/* Finds out whether the log is a former leader's, whose last records a later leader has replaced
+ * with uploaded ones. The log then has nothing committed beyond the manifest's end, which the other
+ * functions here respect. Returns the errors of the disk and the store, except those for damage. */
+enum esk_err esk_partition_compare_epochs(struct esk_partition *partition,
+                                          const struct esk_manifest *manifest, bool *is_superseded,
+                                          struct esk_error *error);
 /* Returns whether damage has cost the partition objects that the stored manifest lists. */
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
                                  const struct esk_uploaded_manifest *stored);
 /* Takes stored->manifest as the partition's manifest, with its aborted transactions. If the uploads
- * reach beyond the local log and have all its records, the log continues at resume_offset. */
+ * supersede or reach beyond the local log, and have all its records, the log continues at
+ * resume_offset. */
 enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
                                         struct esk_uploaded_manifest *stored,
                                         uint64_t resume_offset, struct esk_error *error);

@@ -26,8 +26,9 @@ struct eski_reconciled_log {
     enum esk_rebuilt_transactions rebuilt;
     /* The manifest from tiered storage, if the log is rebuilt from there. */
     struct esk_buffer manifest;
-    bool is_damaged;  /* The partition takes that manifest in addition to its remaining segments. */
-    uint64_t own_end; /* From here on, such a log has only later uploads. */
+    bool is_damaged; /* The partition takes that manifest in addition to its remaining segments. */
+    bool is_superseded;   /* The uploads have a later leader's records at the log's last offsets. */
+    uint64_t own_end;     /* From here on, such a log has only later uploads. */
     uint64_t uploads_end; /* The end of the uploads of the cluster that this one takes over. */
 };
 

@@ -70,19 +70,26 @@ static enum esk_err choose_uploads(const struct eski_reconciliation *work,
                                    const struct esk_recovered_log *stored,
                                    struct esk_error *refusal) {
     struct esk_recovery_plan *plan = work->broker->options.plan;
-    row->is_damaged = esk_partition_lacks_uploads(row->partition, copy);
-    if (row->is_damaged || stored->end_offset <= stored->start_offset) {
-        return ESK_OK;
+    const bool has_records = stored->end_offset > stored->start_offset;
+    enum esk_err err = has_records && work->takes_later_uploads &&
+                               row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING
+                           ? esk_partition_compare_epochs(row->partition, copy->manifest,
+                                                          &row->is_superseded, refusal)
+                           : ESK_OK;
+    row->is_damaged =
+        err == ESK_OK && !row->is_superseded && esk_partition_lacks_uploads(row->partition, copy);
+    if (err != ESK_OK || row->is_damaged || !has_records) {
+        return err;
     }
     row->is_damaged =
+        row->is_superseded ||
         (work->takes_later_uploads && has_later_uploads(row, stored, copy->manifest)) ||
         eski_plan_loses_any(work, row, stored->start_offset, stored->end_offset);
-    if (!row->is_damaged || stored->end_offset <= row->log.end_offset) {
+    if (!row->is_damaged || (stored->end_offset <= row->log.end_offset && !row->is_superseded)) {
         return ESK_OK;
     }
-    /* Uploads that reach beyond a log replace its segments, so they must have all its records. */
-    enum esk_err err =
-        esk_partition_check_uploads(row->partition, copy->manifest, copy->start_offset, refusal);
+    /* These uploads replace the log's segments, so they must have all its records. */
+    err = esk_partition_check_uploads(row->partition, copy->manifest, copy->start_offset, refusal);
     row->is_damaged = err == ESK_OK;
     if (err == ESK_OK) {
         *refusal = (struct esk_error){0};
@@ -243,6 +250,19 @@ static void plan_trim(const struct esk_broker *broker, const struct eski_reconci
     }
 }
 
+/* The log still resumes above its own end, like a log with aborted transactions there, because its
+ * files have those offsets until they are moved. */
+static void give_up_tail(const struct esk_broker *broker, struct eski_reconciled_log *row,
+                         uint64_t uploads_end) {
+    eski_plan_note(broker,
+                   "Partition %u of %s ends with records that a former leader has not committed. "
+                   "The uploads replace them, and its segments go to lost/.",
+                   row->number, row->topic->name);
+    row->log.markers_end_offset = row->log.end_offset + 1;
+    row->log.end_offset = ESK_MIN(row->log.end_offset, uploads_end);
+    row->own_end = row->log.start_offset;
+}
+
 static enum esk_err use_manifest(const struct eski_reconciliation *work,
                                  struct download *download) {
     struct esk_recovery_plan *plan = work->broker->options.plan;
@@ -260,6 +280,9 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
     for (size_t i = 0; i < download->lost.count; i++) {
         esk_plan_lose(esk_plan_partition(plan, row->topic->name, row->number),
                       download->lost.at[i].first, download->lost.at[i].end);
+    }
+    if (row->is_damaged && row->is_superseded) {
+        give_up_tail(work->broker, row, stored.end_offset);
     }
     if (row->is_damaged) {
         plan_trim(work->broker, row, copy->start_offset);
@@ -470,7 +493,8 @@ enum esk_err eski_reconcile_take_uploads(struct eski_reconciliation *work,
                                          struct eski_reconciled_log *row, struct esk_error *error) {
     struct esk_uploaded_manifest copy = {0};
     enum esk_err err = esk_uploaded_manifest_decode(esk_buffer_slice(&row->manifest), &copy, error);
-    err = err ? err : record_commits(work, row, &copy, error);
+    /* A superseded log may have open transactions of which the uploads have no record. */
+    err = err || row->is_superseded ? err : record_commits(work, row, &copy, error);
     if (err == ESK_OK) {
         copy.manifest->is_borrowed |=
             work->broker->shards[0].catalogue.tier_state.phase != ESK_TIER_STATE_OWN;

@@ -8,6 +8,7 @@
 #include "partition/log/tier.h"
 #include "partition/recovery/recovery.h"
 #include "storage/repair/holes.h"
+#include "storage/repair/salvage.h"
 #include "tier/lost_objects.h"
 #include "tier/manifest.h"
 #include "tier/object.h"
@@ -46,11 +47,27 @@ static struct esk_remote_location locate(const struct esk_partition *partition,
                                         .group_id = partition->group_id};
 }
 
+/* Finds the leader epoch of the record at an offset. */
+struct probe {
+    uint64_t offset;
+    int32_t epoch; /* -1 if no intact batch has that record. */
+};
+
+static void probe_batch(void *context, const struct esk_batch_header *header, struct esk_slice) {
+    struct probe *probe = context;
+    if (header != nullptr && header->size_bytes > ESK_BATCH_HEADER_BYTES &&
+        (uint64_t)header->base_offset <= probe->offset &&
+        probe->offset < esk_batch_end_offset(header)) {
+        probe->epoch = header->leader_epoch;
+    }
+}
+
 struct reading {
     const struct esk_partition *partition;
     struct esk_remote_location location;
     struct esk_offset_range wanted;
     struct esk_buffer *batches;
+    struct probe *probe; /* If set, it gets the batches instead. */
 };
 
 static enum esk_err unless_lost(enum esk_err err) {
@@ -62,8 +79,10 @@ static void take_batches(const struct reading *reading, const struct esk_buffer 
     const uint8_t *batch;
     for (size_t at = 0; (batch = esk_batches_next(block, &at, &header)) != nullptr;) {
         const uint64_t first = (uint64_t)header.base_offset, end = esk_batch_end_offset(&header);
-        if (first >= reading->wanted.first && end <= reading->wanted.end &&
-            esk_offset_set_count_in(&reading->partition->producers.holes, first, end) == 0) {
+        if (reading->probe != nullptr) {
+            probe_batch(reading->probe, &header, esk_slice(batch, header.size_bytes));
+        } else if (first >= reading->wanted.first && end <= reading->wanted.end &&
+                   esk_offset_set_count_in(&reading->partition->producers.holes, first, end) == 0) {
             esk_buffer_append(reading->batches, batch, header.size_bytes);
         }
     }
@@ -118,7 +137,8 @@ enum esk_err eski_objects_read(const struct esk_partition *partition,
     if (manifest == nullptr || partition->recovery->tier == nullptr || wanted.first >= wanted.end) {
         return ESK_OK;
     }
-    const struct reading reading = {partition, locate(partition, manifest), wanted, batches};
+    const struct reading reading = {partition, locate(partition, manifest), wanted,
+                                    .batches = batches};
     return read_items(&reading, &manifest->items, error);
 }
 
@@ -181,9 +201,11 @@ enum esk_err eski_objects_check(const struct esk_partition *partition,
         if (segment->bytes == 0 || eski_segment_is_gap(segment)) {
             continue;
         }
-        enum esk_err err =
-            read_objects(&location, &manifest->items, &offset, segment->end_offset, error);
-        if (err == ESK_OK && offset < segment->end_offset) {
+        const uint64_t end = partition->recovery->is_superseded
+                                 ? ESK_MIN(segment->end_offset, manifest->end_offset)
+                                 : segment->end_offset;
+        enum esk_err err = read_objects(&location, &manifest->items, &offset, end, error);
+        if (err == ESK_OK && offset < end) {
             err =
                 esk_fail(error, ESK_ERR_NOT_FOUND, "tiered storage lists no object for offset %llu",
                          (unsigned long long)offset);
@@ -194,6 +216,43 @@ enum esk_err eski_objects_check(const struct esk_partition *partition,
         }
     }
     return ESK_OK;
+}
+
+/* Two logs that have the same epoch at an offset agree up to there (Raft's Log Matching Property),
+ * and only committed records are uploaded. So the last common offset decides. An epoch that is far
+ * higher is that of an earlier recovery, beside which the log's own records were acknowledged too.
+ */
+enum esk_err esk_partition_compare_epochs(struct esk_partition *partition,
+                                          const struct esk_manifest *manifest, bool *is_superseded,
+                                          struct esk_error *error) {
+    const uint64_t offset = ESK_MIN(partition->next_offset, manifest->end_offset) - 1;
+    const struct esk_manifest_item *item = esk_manifest_item_at(manifest, offset);
+    struct probe own = {offset, -1}, uploaded = {offset, -1};
+    *is_superseded = false;
+    if (item == nullptr || item->last_epoch <= (int64_t)partition->durable_term ||
+        offset < partition->segments[0]->base_offset) {
+        return ESK_OK;
+    }
+    enum esk_err err =
+        eski_partition_checkpoint_all(partition, &(struct esk_raft_group_state){}, error);
+    const struct esk_segment_summary summary =
+        eski_segment_summary(eski_segment_at(partition, offset));
+    if (err == ESK_OK && summary.bytes > 0) {
+        err = unless_lost(esk_segment_visit_batches(partition->shard->options.storage,
+                                                    partition->group_id, &summary, probe_batch,
+                                                    &own, error));
+    }
+    if (err == ESK_OK && own.epoch >= 0) {
+        const struct reading reading = {partition,
+                                        locate(partition, manifest),
+                                        {offset, offset + 1},
+                                        &(struct esk_buffer){},
+                                        &uploaded};
+        err = read_items(&reading, &manifest->items, error);
+    }
+    *is_superseded = uploaded.epoch > own.epoch && uploaded.epoch - own.epoch < ESKI_EPOCH_GAP;
+    partition->recovery->is_superseded = *is_superseded;
+    return err;
 }
 
 void esk_partition_lend_tier(struct esk_partition *partition, struct esk_tier *tier) {

@@ -53,6 +53,7 @@ struct eski_partition_recovery {
     uint64_t true_log_start;
     /* Tiered storage gives these offsets back, although the local files may lack them. */
     uint64_t uploaded_start, uploaded_end;
+    bool is_superseded;    /* See esk_partition_compare_epochs. */
     bool has_left_uploads; /* The log ends below the stored manifest. */
     struct esk_tier *tier; /* Borrowed; see esk_partition_lend_tier. */
     /* The replay has ended at a lost entry. complete.c appends what it has put aside since. */

@@ -203,14 +203,19 @@ enum esk_err esk_partition_take_uploads(struct esk_partition *partition,
     if (err != ESK_OK) {
         return err;
     }
-    if (manifest->end_offset > partition->next_offset) {
+    const bool is_superseded = recovery->is_superseded && !recovery->has_left_uploads;
+    if (is_superseded) { /* Nothing shows from which offset on the log was wrong. */
+        recovery->later_uploads = (struct esk_offset_range){start, manifest->end_offset};
+        (void)eski_producers_forget_lost(producers, start, UINT64_MAX); /* It is stored below. */
+        esk_aborted_fini(&producers->transactions.aborted);
+    } else if (manifest->end_offset > partition->next_offset) {
         recovery->later_uploads = (struct esk_offset_range){
             ESK_MAX(start, eski_transactions_stable_offset(&producers->transactions,
                                                            partition->next_offset)),
             manifest->end_offset};
     }
     decide_transactions(producers, stored);
-    if (manifest->end_offset > partition->next_offset) {
+    if (is_superseded || manifest->end_offset > partition->next_offset) {
         restart_log_at(partition, resume_offset);
     }
     replace_manifest(partition, stored, start);
