@@ -54,10 +54,11 @@ enum esk_err esk_partition_check_uploads(const struct esk_partition *partition,
                                          struct esk_error *error);
 /* Finds out whether the log is a former leader's, whose last records a later leader has replaced
  * with uploaded ones. The log then has nothing committed beyond the manifest's end, which the other
- * functions here respect. Returns the errors of the disk and the store, except those for damage. */
+ * functions here respect. has_led_alone is for a replica that has run since it left its group, as
+ * in a restore. Returns the errors of the disk and the store, except those for damage. */
 enum esk_err esk_partition_compare_epochs(struct esk_partition *partition,
-                                          const struct esk_manifest *manifest, bool *is_superseded,
-                                          struct esk_error *error);
+                                          const struct esk_manifest *manifest, bool has_led_alone,
+                                          bool *is_superseded, struct esk_error *error);
 /* Returns whether damage has cost the partition objects that the stored manifest lists. */
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
                                  const struct esk_uploaded_manifest *stored);

@@ -21,7 +21,7 @@ def options(data_root):
     return "--tier", f"file://{data_root}/store", *bucket.QUICK, *QUICK
 
 
-def lose_cluster(make_cluster, options, store, tail_count):
+def lose_cluster(make_cluster, options, store, tail_count, backup=None):
     """Returns the former leader's directory. It has the offsets 0-7 and then its own tail, while
     the store has the acknowledged records 0-15."""
     def produce_tail():
@@ -44,6 +44,8 @@ def lose_cluster(make_cluster, options, store, tail_count):
     producer.start()
     until(lambda: any(b"tail" in path.read_bytes()
                       for path in old.data_dir.glob("journal/*/*.journal")))
+    if backup:
+        old.esk("backup", backup, "--partial")
     for broker in brokers:
         broker.kill9()
     producer.join()
@@ -74,6 +76,12 @@ def test_the_uploads_replace_its_tail(make_cluster, make_broker, options, data_r
     assert (ranges(plan, "t", "kept"), ranges(plan, "t", "lost")) == ([(0, 16)], [(16, None)])
     assert any("former leader" in note for note in plan["notes"])
     expect_acknowledged(heir, next_offset)
+
+
+def test_a_restore_replaces_its_tail_too(make_cluster, make_broker, options, data_root):
+    lose_cluster(make_cluster, options, data_root / "store", 20, backup := data_root / "backup")
+    restored = recovery.recover(make_broker, "--restore", backup)
+    expect_acknowledged(make_broker(*options, data_dir=restored, start=False), 16 + GAP)
 
 
 @pytest.mark.hooks

@@ -71,11 +71,12 @@ static enum esk_err choose_uploads(const struct eski_reconciliation *work,
                                    struct esk_error *refusal) {
     struct esk_recovery_plan *plan = work->broker->options.plan;
     const bool has_records = stored->end_offset > stored->start_offset;
-    enum esk_err err = has_records && work->takes_later_uploads &&
-                               row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING
-                           ? esk_partition_compare_epochs(row->partition, copy->manifest,
-                                                          &row->is_superseded, refusal)
-                           : ESK_OK;
+    enum esk_err err =
+        has_records && work->takes_later_uploads &&
+                row->topic->config.mirror_phase != ESK_MIRROR_FOLLOWING
+            ? esk_partition_compare_epochs(row->partition, copy->manifest, plan == nullptr,
+                                           &row->is_superseded, refusal)
+            : ESK_OK;
     row->is_damaged =
         err == ESK_OK && !row->is_superseded && esk_partition_lacks_uploads(row->partition, copy);
     if (err != ESK_OK || row->is_damaged || !has_records) {

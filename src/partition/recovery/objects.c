@@ -218,31 +218,41 @@ enum esk_err eski_objects_check(const struct esk_partition *partition,
     return ESK_OK;
 }
 
-/* Two logs that have the same epoch at an offset agree up to there (Raft's Log Matching Property),
- * and only committed records are uploaded. So the last common offset decides. An epoch that is far
- * higher is that of an earlier recovery, beside which the log's own records were acknowledged too.
- */
+/* Returns an epoch up to which no upload can supersede the log. An elected leader has all committed
+ * entries, so that is the last entry's term, unless the replica has elected itself since. */
+static int64_t settled_epoch(const struct esk_partition *partition, bool has_led_alone) {
+    const struct esk_manifest *own = eski_manifest_of(partition);
+    if (!has_led_alone) {
+        return (int64_t)partition->durable_term;
+    }
+    return own != nullptr && own->items.count > 0 ? own->items.at[own->items.count - 1].last_epoch
+                                                  : 0;
+}
+
+/* Epochs never fall within a log, and only committed records are uploaded. So an uploaded record
+ * below the log's end, with a higher epoch than the log's last record, has replaced the log's. An
+ * epoch that is far higher is that of an earlier recovery, and both records were acknowledged. */
 enum esk_err esk_partition_compare_epochs(struct esk_partition *partition,
-                                          const struct esk_manifest *manifest, bool *is_superseded,
-                                          struct esk_error *error) {
+                                          const struct esk_manifest *manifest, bool has_led_alone,
+                                          bool *is_superseded, struct esk_error *error) {
     const uint64_t offset = ESK_MIN(partition->next_offset, manifest->end_offset) - 1;
     const struct esk_manifest_item *item = esk_manifest_item_at(manifest, offset);
-    struct probe own = {offset, -1}, uploaded = {offset, -1};
+    struct probe own = {partition->next_offset - 1, -1}, uploaded = {offset, -1};
     *is_superseded = false;
-    if (item == nullptr || item->last_epoch <= (int64_t)partition->durable_term ||
+    if (item == nullptr || item->last_epoch <= settled_epoch(partition, has_led_alone) ||
         offset < partition->segments[0]->base_offset) {
         return ESK_OK;
     }
     enum esk_err err =
         eski_partition_checkpoint_all(partition, &(struct esk_raft_group_state){}, error);
     const struct esk_segment_summary summary =
-        eski_segment_summary(eski_segment_at(partition, offset));
+        eski_segment_summary(eski_segment_at(partition, own.offset));
     if (err == ESK_OK && summary.bytes > 0) {
         err = unless_lost(esk_segment_visit_batches(partition->shard->options.storage,
                                                     partition->group_id, &summary, probe_batch,
                                                     &own, error));
     }
-    if (err == ESK_OK && own.epoch >= 0) {
+    if (err == ESK_OK && own.epoch >= 0 && item->last_epoch > own.epoch) {
         const struct reading reading = {partition,
                                         locate(partition, manifest),
                                         {offset, offset + 1},
