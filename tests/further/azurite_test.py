@@ -102,4 +102,5 @@ def test_azurite_keeps_the_contract(make_broker, container, data_root, kind):
                      "managed": {"ESKER_TIER_INSTANCE_ROLE": "on"}}[kind]
         check_contract(make_broker, container,
                        tokens.environment | variables | {"SSL_CERT_FILE": str(container.authority)})
-        assert len(tokens.requests) == (2 if kind in ("workload", "managed") else 0)
+        # Both brokers, the recovery's plan and its application each ask once.
+        assert len(tokens.requests) == (4 if kind in ("workload", "managed") else 0)
