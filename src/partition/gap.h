@@ -62,6 +62,12 @@ enum esk_err esk_partition_compare_epochs(struct esk_partition *partition,
 /* Returns whether damage has cost the partition objects that the stored manifest lists. */
 bool esk_partition_lacks_uploads(const struct esk_partition *partition,
                                  const struct esk_uploaded_manifest *stored);
+/* Leaves the segments that uploads replace where they are, also those of an earlier attempt. The
+ * stored checkpoint needs them until the data directory has the new one, and
+ * esk_partition_set_replaced_aside then moves them to lost/, before the shard starts. */
+void esk_partition_keep_replaced(struct esk_partition *partition);
+enum esk_err esk_partition_set_replaced_aside(struct esk_partition *partition,
+                                              struct esk_error *error);
 /* Takes stored->manifest as the partition's manifest, with its aborted transactions. If the uploads
  * supersede or reach beyond the local log, and have all its records, the log continues at
  * resume_offset. */

@@ -85,6 +85,19 @@ def test_a_restore_replaces_its_tail_too(make_cluster, make_broker, options, dat
 
 
 @pytest.mark.hooks
+@pytest.mark.parametrize("fault", ["write:1-:EIO:*/journal/*", "folder:2:EIO:*/lost/*"])
+def test_an_interrupted_first_start_replaces_its_tail(make_cluster, make_broker, options, data_root,
+                                                      fault):
+    lose_cluster(make_cluster, options, data_root / "store", 20, backup := data_root / "backup")
+    heir = make_broker(*options, data_dir=recovery.recover(make_broker, "--restore", backup),
+                       start=False)
+    heir.environment = {"ESKER_FAULTS": fault}
+    assert heir.start(ready=False).wait_exit() == 1
+    heir.environment = {}
+    expect_acknowledged(heir, 16 + GAP)
+
+
+@pytest.mark.hooks
 @pytest.mark.parametrize(("is_own", "fault"), [
     (False, "rename:2:EIO:*.segment*"), (False, "sync:1:EIO:*/journal/2-0/*"),
     (True, "rename:2:EIO:*.segment*"), (True, "sync:1:EIO:*.journal"),

@@ -11,6 +11,9 @@ from harness.waiting import until
 pytestmark = pytest.mark.hooks
 
 BEFORE_STEPS = "remove:1:EIO:*.journal"
+BEFORE_JOURNAL = "write:1-:EIO:*/journal/*"
+FIRST_MOVE = "folder:1:EIO:*/lost"
+SECOND_MOVE = "folder:2:EIO:*/lost/*"
 AFTER_STEPS = "rename:1:EIO:*/reconcile*"
 AFTER_BROKER = "rename:4-:EIO:*/declarations*"
 
@@ -75,9 +78,15 @@ def test_a_repeated_plan_adds_one_gap(make_broker, options, backup, fault):
     check(broker.start())
 
 
-def test_a_repeated_first_start_adds_one_gap(make_broker, options, backup):
-    broker = make_broker(*options, data_dir=recover(make_broker, "--restore", backup), start=False)
-    broker.environment = {"ESKER_FAULTS": AFTER_STEPS}
+@pytest.mark.parametrize("fault", [BEFORE_JOURNAL, FIRST_MOVE, SECOND_MOVE, AFTER_STEPS])
+@pytest.mark.parametrize("journals", ["1", "2"])
+def test_a_repeated_first_start_adds_one_gap(make_broker, options, backup, fault, journals):
+    """With one of the two numbers of journals, the start also changes the layout."""
+    broker = make_broker(*options, "--shards", "2", "--journals", journals, start=False,
+                         data_dir=recover(make_broker, "--restore", backup))
+    broker.environment = {"ESKER_FAULTS": fault}
     assert broker.start(ready=False).wait_exit() == 1
     broker.environment = {}
     check(broker.start())
+    replaced = b"".join(path.read_bytes() for path in broker.data_dir.glob("lost/*/*.segment"))
+    assert all(value(number).encode() in replaced for number in range(4, 8))

@@ -127,6 +127,10 @@ static enum esk_err choose_offsets(struct eski_reconciliation *work, struct esk_
 static enum esk_err resume_log(struct eski_reconciliation *work, struct eski_reconciled_log *row,
                                bool reports, struct esk_error *error) {
     esk_partition_raise_epoch(row->partition, row->log.highest_epoch);
+    /* A repeated plan salvages what it finds, but a repeated start needs every file. */
+    if (work->broker->options.plan == nullptr && (row->is_damaged || row->is_resumed)) {
+        esk_partition_keep_replaced(row->partition);
+    }
     enum esk_err err = row->is_damaged ? eski_reconcile_take_uploads(work, row, error) : ESK_OK;
     if (err == ESK_OK && work->broker->options.plan != nullptr) {
         err = eski_plan_log(work, row, error);
@@ -203,6 +207,15 @@ enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *er
     esk_tier_destroy(work->tier);
     work->tier = nullptr;
     return err ? err : eski_plan_check(broker, error);
+}
+
+enum esk_err eski_reconcile_set_aside(struct esk_broker *broker, struct esk_error *error) {
+    const struct eski_reconciliation *work = broker->reconciliation;
+    enum esk_err err = ESK_OK;
+    for (size_t i = 0; work != nullptr && i < work->log_count && err == ESK_OK; i++) {
+        err = esk_partition_set_replaced_aside(work->logs[i].partition, error);
+    }
+    return err;
 }
 
 /* --- Correcting committed offsets to match the recovered logs --- */

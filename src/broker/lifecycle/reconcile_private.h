@@ -114,6 +114,9 @@ void eski_reconcile_clocks(struct esk_broker *broker);
  * are opened. In the run of --restore itself, it only writes the
  * reconciliation request instead. */
 enum esk_err eski_reconcile_logs(struct esk_broker *broker, struct esk_error *error);
+/* Moves the segments that uploads have replaced to lost/, once esker.meta names the open journals.
+ */
+enum esk_err eski_reconcile_set_aside(struct esk_broker *broker, struct esk_error *error);
 /* Submits the entries that correct manifests, transactions and committed offsets. Called once this
  * node leads the partitions, before anything else starts. */
 enum esk_err eski_reconcile_state(struct esk_broker *broker, struct esk_error *error);

@@ -279,6 +279,7 @@ static enum esk_err open_folder(struct esk_broker *broker, struct esk_error *err
     if (err == ESK_OK) {
         eski_last_stop_record(&broker->options);
         err = eski_layout_recover(broker, error);
+        err = err ? err : eski_reconcile_set_aside(broker, error);
         esk_progress_end();
         broker->storage.keeps_io_errors = false;
     }

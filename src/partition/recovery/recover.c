@@ -9,6 +9,7 @@
 #include "partition/recovery/recovery.h"
 
 #include "base/mutation.h"
+#include "partition/gap.h"
 #include "partition/log/tier.h"
 #include "storage/incoming.h"
 #include "storage/index/summaries.h"
@@ -296,7 +297,8 @@ static enum esk_err drop_if_stray(struct esk_partition *partition,
     const struct esk_storage *storage = partition->shard->options.storage;
     const struct eski_segment *segment = eski_segment_at(partition, file->base_offset);
     bool known = segment->base_offset == file->base_offset && segment->on_disk;
-    if (known && segment->revision == file->revision) {
+    if ((known && segment->revision == file->revision) ||
+        (partition->recovery->keeps_replaced && eski_is_remote(partition, file->base_offset))) {
         return ESK_OK;
     }
     if (partition->recovery->is_salvaged && !known && !file->lone_index) {
@@ -337,6 +339,21 @@ static enum esk_err drop_strays(struct esk_partition *partition, struct esk_erro
     }
     free(files);
     return err;
+}
+
+void esk_partition_keep_replaced(struct esk_partition *partition) {
+    partition->recovery->keeps_replaced = true;
+}
+
+enum esk_err esk_partition_set_replaced_aside(struct esk_partition *partition,
+                                              struct esk_error *error) {
+    struct eski_partition_recovery *recovery = partition->recovery;
+    if (!recovery->keeps_replaced || !(recovery->has_strays || recovery->has_missing_segment)) {
+        return ESK_OK;
+    }
+    recovery->keeps_replaced = false;
+    recovery->is_salvaged = true;
+    return drop_strays(partition, error);
 }
 
 /* After a salvage, the log may end below the offset up to which it was compacted. Compaction would

@@ -54,6 +54,7 @@ struct eski_partition_recovery {
     /* Tiered storage gives these offsets back, although the local files may lack them. */
     uint64_t uploaded_start, uploaded_end;
     bool is_superseded;    /* See esk_partition_compare_epochs. */
+    bool keeps_replaced;   /* See esk_partition_keep_replaced. */
     bool has_left_uploads; /* The log ends below the stored manifest. */
     struct esk_tier *tier; /* Borrowed; see esk_partition_lend_tier. */
     /* The replay has ended at a lost entry. complete.c appends what it has put aside since. */

@@ -153,9 +153,12 @@ bool esk_partition_lacks_uploads(const struct esk_partition *partition,
 }
 
 /* Gives up the local segments, all of whose records are in tiered storage, and continues at
- * `offset`. eski_partition_ready moves the files to lost/. */
+ * `offset`. The files become strays, which go to lost/. */
 static void restart_log_at(struct esk_partition *partition, uint64_t offset) {
     struct esk_checkpoint checkpoint = partition->checkpoint;
+    if (partition->recovery->keeps_replaced) {
+        checkpoint.applied_index++; /* The stored checkpoint also keeps its snapshot. */
+    }
     checkpoint.next_offset = checkpoint.segment_offset = offset;
     checkpoint.segment_bytes = 0;
     checkpoint.segment_timestamp_ms = -1;
