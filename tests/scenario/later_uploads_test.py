@@ -117,6 +117,27 @@ def test_a_restore_repeats_a_trim(site: Site, before: int) -> None:
     assert numbers(heir) == numbers(heir.restart()) == [*range(before, 28)]
 
 
+@pytest.mark.parametrize("words", [(), ("--without-uploads",)])
+def test_a_restore_reports_later_uploads_that_have_expired(site: Site, words: tuple[str]) -> None:
+    site.broker.stop()
+    site.options += "--tier-delete-delay", "1h"
+    site.broker = site.make_broker(*site.options, data_dir=site.broker.data_dir)
+    site.client = site.broker.client()
+    site.upload(0, 8)
+    site.broker.esk("backup", site.backup)
+    site.upload(8, 24)
+    lists = {path: path.read_bytes() for path in site.store.glob("*/topics/*/*/list.*")}
+    site.broker.esk("topic", "trim", "t", "--partition", "0", "--before", "24", "--yes")
+    until(lambda: any(path.read_bytes() != old for path, old in lists.items()))
+    site.broker.stop()
+    heir = site.make_broker(*site.options,
+                            data_dir=recover(site.make_broker, "--restore", site.backup, *words))
+    assert numbers(heir) == ([*range(8)] if words else [])
+    until(lambda: "see tier-ahead" in heir.esk("tier", "verify", check=False).stderr)
+    assert "have expired" in heir.wait_for_event("tier-ahead")["detail"]
+    assert words or "later offsets 8-23 of partition 0 of t" in heir.log_text()
+
+
 def test_a_backup_without_uploads_starts_without_the_store(
         make_broker: MakeBroker, data_root: pathlib.Path) -> None:
     with bucket.Bucket() as store:

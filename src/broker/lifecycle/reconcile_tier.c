@@ -251,6 +251,17 @@ static void plan_trim(const struct esk_broker *broker, const struct eski_reconci
     }
 }
 
+/* Says which of the records after the partition's log have been deleted. No restore undoes that. */
+static void plan_later_trim(const struct esk_broker *broker, const struct eski_reconciled_log *row,
+                            uint64_t start_offset) {
+    if (row->log.end_offset < start_offset) {
+        eski_plan_note(broker,
+                       "The later offsets %" PRIu64 "-%" PRIu64 " of partition %u of %s were "
+                       "trimmed or have expired, and do not return.",
+                       row->log.end_offset, start_offset - 1, row->number, row->topic->name);
+    }
+}
+
 /* The log still resumes above its own end, like a log with aborted transactions there, because its
  * files have those offsets until they are moved. */
 static void give_up_tail(const struct esk_broker *broker, struct eski_reconciled_log *row,
@@ -262,6 +273,31 @@ static void give_up_tail(const struct esk_broker *broker, struct eski_reconciled
     row->log.markers_end_offset = row->log.end_offset + 1;
     row->log.end_offset = ESK_MIN(row->log.end_offset, uploads_end);
     row->own_end = row->log.start_offset;
+}
+
+/* Logs the objects beyond the partition's end, which `esk tier verify` reports as abandoned. */
+static void log_abandoned(const struct eski_reconciliation *work, const struct download *download,
+                          const struct esk_recovered_log *stored) {
+    const struct eski_reconciled_log *row = download->row;
+    const struct esk_manifest *manifest = download->copy.manifest;
+    const bool has_records = stored->end_offset > stored->start_offset;
+    if (manifest == nullptr ||
+        (has_records ? stored->end_offset <= row->log.end_offset
+                     : esk_manifest_item_at(manifest, row->log.end_offset) == nullptr)) {
+        return;
+    }
+    const char *reason =
+        download->error.text[0] != '\0' ? download->error.text
+        : !has_records ? "they were trimmed or have expired, but their objects are not yet deleted"
+        : !work->takes_later_uploads ? "--without-uploads leaves them out"
+        : row->topic->config.mirror_phase == ESK_MIRROR_FOLLOWING
+            ? "the mirror copies them again"
+            : "they follow the gap of an earlier recovery, so they do not continue this log";
+    ESK_LOG(work->tier->log, ESK_LOG_WARN, "tier-ahead",
+            "tiered storage has records beyond the end of a recovered partition; they are not "
+            "attached",
+            esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
+            esk_field_u64("end_offset", row->log.end_offset), esk_field_text("detail", reason));
 }
 
 static enum esk_err use_manifest(const struct eski_reconciliation *work,
@@ -292,25 +328,19 @@ static enum esk_err use_manifest(const struct eski_reconciliation *work,
         err = esk_partition_raise_start(row->partition, download->trimmed_offset, &download->error);
         row->log.start_offset = esk_partition_start_offset(row->partition);
     }
-    if (row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset)) {
+    if (err == ESK_OK) {
+        plan_later_trim(work->broker, row, download->trimmed_offset);
+    }
+    const bool takes_manifest =
+        row->is_damaged || (is_lost(work, row) && stored.end_offset > stored.start_offset);
+    if (takes_manifest) {
         extend_by_uploads(&row->log, &stored);
         row->own_end = row->is_damaged ? row->own_end : row->log.end_offset;
-    } else {
+    }
+    log_abandoned(work, download, &stored);
+    if (!takes_manifest) {
         esk_buffer_fini(&row->manifest);
         row->manifest = (struct esk_buffer){0};
-    }
-    if (stored.end_offset > stored.start_offset && stored.end_offset > row->log.end_offset) {
-        const char *reason =
-            !work->takes_later_uploads ? "--without-uploads leaves them out"
-            : row->topic->config.mirror_phase == ESK_MIRROR_FOLLOWING
-                ? "the mirror copies them again"
-                : "they follow the gap of an earlier recovery, so they do not continue this log";
-        ESK_LOG(work->tier->log, ESK_LOG_WARN, "tier-ahead",
-                "tiered storage has records beyond the end of a recovered partition; they are not "
-                "attached",
-                esk_field_text("topic", row->topic->name), esk_field_u64("partition", row->number),
-                esk_field_u64("end_offset", row->log.end_offset),
-                esk_field_text("detail", refusal->text[0] != '\0' ? refusal->text : reason));
     }
     if (download->is_unclaimed && plan != nullptr) {
         esk_plan_note(plan,
