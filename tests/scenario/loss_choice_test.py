@@ -11,7 +11,7 @@ from loss_sources_test import expect, start_all
 
 from harness import bucket
 from harness.broker import pause
-from harness.plans import accept_loss, ranges
+from harness.plans import COMMAND, accept_loss, ranges, read_plan
 from harness.restores import QUICK, records, wait_for_segments, wait_until_equal, write
 from harness.waiting import until
 
@@ -30,8 +30,8 @@ def journal_of(node):
     return node.data_dir / "journal" / "1-1"
 
 
-def leave_stale_tail(cluster):
-    """The first node has 3 records and 20 that were never acknowledged. The others have 12."""
+def leave_stale_tail(cluster, end=12):
+    """The first node has 3 records and 20 that were never acknowledged. The others `end`."""
     old = cluster.leader("t")
     rest = [node for node in cluster if node is not old]
     write(old, 0, 3)
@@ -47,7 +47,7 @@ def leave_stale_tail(cluster):
         for node in cluster:
             node.kill9()
     start_all(rest)
-    write(cluster.leader("t"), 3, 12)
+    write(cluster.leader("t"), 3, end)
     return old, rest
 
 
@@ -96,6 +96,48 @@ def test_later_uploads_beat_the_only_intact_replica(make_cluster, data_root, sur
     accept_loss(cluster[1], "$offsets")
     assert ranges(accept_loss(cluster[1], "t"), "kept") == [(0, 10)]
     expect(cluster, records(0, 10))
+
+
+def upload_past_stale_leader(cluster, store):
+    """Leaves the stale leader as the only replica, and the objects 0-4 and 5-9."""
+    _, rest = leave_stale_tail(cluster, 6)
+    leader = cluster.leader("t")
+    until(lambda: bucket.figures(leader.client()).get("cold_end_offset") == 5)
+    write(leader, 6, 12)
+    until(lambda: bucket.figures(leader.client()).get("cold_end_offset") == 10)
+    bucket.wait_until_listed(store, leader.client())
+    lose_partition(rest)
+
+
+def test_one_plan_restarts_a_partition_after_the_offsets(make_cluster, data_root):
+    cluster = tiered_cluster(make_cluster, data_root / "store", tiered=True)
+    upload_past_stale_leader(cluster, data_root / "store")
+    start_all(cluster)
+    plan = until(lambda: (plan := read_plan(cluster[1], "t")) and plan["partitions"] and plan)
+    refusal = cluster[1].esk(*COMMAND, "t", "--apply", plan["id"], check=False)
+    assert refusal.returncode == 1 and "accept the loss of $offsets first" in refusal.stderr
+    plan = until(lambda: read_plan(cluster[1]))
+    assert {row["topic"] for row in plan["partitions"]} == {"$offsets", "t"}
+    cluster[1].esk(*COMMAND, "--apply", plan["id"])
+    expect(cluster, records(0, 10))
+
+
+@pytest.mark.parametrize("first", [0, 5])
+def test_a_stale_tail_is_no_copy_of_a_lost_object(make_cluster, data_root, first):
+    store = data_root / "store"
+    cluster = tiered_cluster(make_cluster, store, tiered=True)
+    upload_past_stale_leader(cluster, store)
+    [path] = store.rglob(f"{first:020}-*.records")
+    path.unlink()
+    start_all(cluster)
+    accept_loss(cluster[1], "$offsets")
+    if first == 0:  # Only the stale leader has the first three records.
+        plan = until(lambda: (plan := read_plan(cluster[1], "t")) and plan["partitions"] and plan)
+        assert ranges(plan["partitions"][0], "kept") == [(0, 23)]
+        assert "from offset 4 on" in plan["text"] and "never acknowledged" in plan["text"]
+    else:
+        assert ranges(accept_loss(cluster[1], "t"), "kept") == [(0, 5)]
+        expect(cluster, records(0, 5))
 
 
 @pytest.mark.parametrize("first", [0, 5])

@@ -198,6 +198,13 @@ static void describe_log(struct job *job, struct name name) {
                       "object store, but are not served.",
                       name.partition, name.text, (unsigned long long)uploads->end_offset - 1);
     }
+    if (uploads->stale_count > 0) {
+        esk_plan_note(plan,
+                      "Partition %u of %s keeps a former leader's log. At least from offset %llu "
+                      "on, its records were never acknowledged, and the store lists others.",
+                      name.partition, name.text,
+                      (unsigned long long)(loss->end_offset - uploads->stale_count));
+    }
     if (name.topic == nullptr) {
         esk_plan_note(plan, "Groups in these partitions of $offsets may return to older commits, "
                             "and their transactional producers must restart.");

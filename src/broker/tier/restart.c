@@ -247,16 +247,31 @@ static enum esk_err keep_uploads(struct job *job) {
                           "give the uploads up with --without-uploads");
 }
 
+/* Returns whether the item ends with a later epoch than the survivor's log. The epochs of an
+ * earlier cluster do not count. */
+static bool has_later_epoch(const struct job *job, const struct esk_manifest_item *item) {
+    return item->end_offset > job->copy.manifest->restored_offset && job->loss->last_term > 0 &&
+           item->last_epoch > (int64_t)job->loss->last_term;
+}
+
 /* Returns whether the uploads reach beyond the survivor's log, or have a later epoch. The rest of
- * that log was then never acknowledged. The epochs of an earlier cluster do not count. */
+ * that log was then never acknowledged. */
 static bool are_uploads_newer(const struct job *job) {
+    const struct esk_manifest_items *items = &job->copy.manifest->items;
+    return job->copy.manifest->end_offset > job->loss->end_offset ||
+           (items->count > 0 && has_later_epoch(job, &items->at[items->count - 1]));
+}
+
+/* Returns an offset from which on the survivor's records were never acknowledged, because a later
+ * leader has uploaded others there, or else the survivor's end. Earlier ones may be stale too. */
+static uint64_t find_stale_offset(const struct job *job) {
     const struct esk_manifest *manifest = job->copy.manifest;
-    const struct esk_manifest_items *items = &manifest->items;
-    const struct esk_manifest_item *last =
-        items->count > 0 ? &items->at[items->count - 1] : nullptr;
-    return manifest->end_offset > job->loss->end_offset ||
-           (last != nullptr && last->end_offset > manifest->restored_offset &&
-            job->loss->last_term > 0 && last->last_epoch > (int64_t)job->loss->last_term);
+    for (size_t i = 0; i < manifest->items.count; i++) {
+        if (has_later_epoch(job, &manifest->items.at[i])) {
+            return ESK_MIN(manifest->items.at[i].end_offset - 1, job->loss->end_offset);
+        }
+    }
+    return job->loss->end_offset;
 }
 
 /* Decides between the survivor and the uploads, which replace it only if they have its records. */
@@ -264,10 +279,10 @@ static void complete_plan(struct job *job) {
     struct esk_partition_loss *loss = job->loss;
     const uint64_t start = job->restart->start_offset, end = job->restart->end_offset;
     const bool takes_uploads = start < end && !loss->without_uploads;
+    const uint64_t stale_offset = find_stale_offset(job);
     const bool has_last_copies =
-        loss->extent.local_offset < loss->end_offset &&
-        esk_offset_set_count_in(&job->lost_objects, loss->extent.local_offset, loss->end_offset) >
-            0;
+        loss->extent.local_offset < stale_offset &&
+        esk_offset_set_count_in(&job->lost_objects, loss->extent.local_offset, stale_offset) > 0;
     if (loss->remedy == ESK_LOSS_SURVIVOR && !loss->awaits_gap && takes_uploads &&
         are_uploads_newer(job) && !has_last_copies && choose_node(job) != 0) {
         loss->remedy = ESK_LOSS_RESTART;
@@ -279,6 +294,8 @@ static void complete_plan(struct job *job) {
         esk_offset_set_remove(&loss->damaged, 0, UINT64_MAX);
         esk_offset_set_add_all(&loss->damaged, &job->lost_objects);
         loss->transactions.size = 0; /* Only decided transactions are uploaded. */
+    } else {
+        job->restart->stale_count = loss->end_offset - stale_offset;
     }
     esk_manifest_find_gaps(job->copy.manifest, &job->restart->gaps);
     const bool may_lack_uploads = loss->remedy == ESK_LOSS_SURVIVOR && loss->is_node_lost &&
@@ -392,7 +409,9 @@ static void on_commits(struct esk_rpc *rpc, enum esk_err err) {
     struct job *job = ESK_CONTAINER(rpc, struct job, rpc.rpc);
     if (err != ESK_OK) {
         job->loss->error = rpc->error;
-        esk_wrap(&job->loss->error, "read the committed offsets in partition %zu of $offsets",
+        esk_wrap(&job->loss->error,
+                 "read its groups' commits in partition %zu of $offsets (if that has lost its "
+                 "majority, accept the loss of $offsets first, or name no topic)",
                  job->next - 1);
         finish(job, err);
         return;

@@ -9,7 +9,8 @@
 struct esk_restart {
     struct esk_partition_loss loss;    /* Inspected. Its `done` ends the operation. */
     uint64_t start_offset, end_offset; /* Output: the uploaded offsets. */
-    struct esk_offset_set gaps;        /* Output of a plan. The caller frees it. */
+    uint64_t stale_count; /* Output of a plan: so many last offsets of the survivor are stale. */
+    struct esk_offset_set gaps; /* Output of a plan. The caller frees it. */
 };
 
 /* Reads the partition's stored manifest, and changes nothing but `restart`. A survivor gives way to
