@@ -53,7 +53,7 @@ static uint32_t choose(struct eski_inventoried_replica first,
 
 #define LOG(lost, applied, stored, term)                                                           \
     (struct eski_inventoried_replica) {                                                            \
-        lost, .applied_end = applied, .end = stored, .last_term = term                             \
+        lost, .applied_end = (applied), .end = (stored), .last_term = (term)                       \
     }
 
 static void a_later_term_beats_a_longer_log(void **) {
