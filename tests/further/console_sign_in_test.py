@@ -53,6 +53,11 @@ def see_user(tab, user):
     tab.wait(f"document.querySelector('#session .soft')?.textContent === '{user}'")
 
 
+def count_stored(tab, tokens):
+    stored = tab.run("JSON.stringify(sessionStorage)")
+    return sum(token in stored for token in tokens)
+
+
 def test_the_provider_signs_a_user_in_and_renews_the_token(make_broker, provider, visit):
     broker = start(make_broker, provider, "--oidc-audience", "esker", "--oidc-console-scope",
                    "openid broker", "--oidc-groups-claim", "groups", "--oidc-admin-groups",
@@ -68,9 +73,11 @@ def test_the_provider_signs_a_user_in_and_renews_the_token(make_broker, provider
         tab.run("{ const now = Date.now; Date.now = () => now() + 3600e3; }")
         tab.click(page)
         tab.see(text)
-    assert len({each["headers"].get("X-Es-Key") for each in tab.requests} - {None}) == 3
+    tokens = {each["headers"].get("X-Es-Key") for each in tab.requests} - {None}
+    assert len(tokens) == 3
+    assert count_stored(tab, tokens) == 1
     tab.click("Sign out")
-    assert tab.run("sessionStorage.length") == 0
+    assert count_stored(tab, tokens) == 0
     follow(tab, provider.button)
     tab.wait("all('[name=login]').length")
     follow(tab, "[ Cancel ]")
