@@ -79,6 +79,25 @@ def test_an_abort_outlives_damage_and_a_lost_snapshot(
     expect(broker.start(), ["committed"])
 
 
+def test_a_supplied_marker_does_not_end_the_next_aborted_transaction(broker: Broker) -> None:
+    broker.client().create_topic("t")
+    producer = Producer(broker.kafka(), protocol=1)
+    for value in "first", "second", "committed":
+        until(lambda value=value: producer.send("t", value) == Errors.NONE)
+        assert producer.end(value == "committed") == Errors.NONE
+    expect(broker, ["committed"])
+    stop(broker, "committed")
+    flip_at(broker, ABORT_KEY)
+    flip_snapshot(folder_of(broker))
+    broker.recover()
+    expect(broker.start(), ["committed"])
+    # librdkafka and franz-go need one listed transaction for each abort marker.
+    asked = {"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": 1 << 20}
+    [topic] = broker.kafka().call("Fetch", 12, ReplicaId=-1, IsolationLevel=1,
+                                  Topics=[{"Topic": "t", "Partitions": [asked]}])["Responses"]
+    assert [row["FirstOffset"] for row in topic["Partitions"][0]["AbortedTransactions"]] == [0, 2]
+
+
 @pytest.mark.parametrize("commits", [True, False])
 @pytest.mark.parametrize("victim", ["marker", "first record"])
 def test_a_source_that_fills_a_hole_decides_its_transaction(

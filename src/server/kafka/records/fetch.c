@@ -234,10 +234,34 @@ static int compare_first_offsets(const void *a, const void *b) {
     return left->first_offset < right->first_offset ? -1 : left->first_offset > right->first_offset;
 }
 
+static int compare_producers_and_markers(const void *a, const void *b) {
+    const struct esk_aborted_range *left = a, *right = b;
+    if (left->producer_id != right->producer_id) {
+        return left->producer_id < right->producer_id ? -1 : 1;
+    }
+    return (left->marker_offset > right->marker_offset) -
+           (left->marker_offset < right->marker_offset);
+}
+
+/* After a lost marker, a producer's ranges may overlap (partition/recovery/lost_markers.c). A
+ * consumer stops dropping records at the first marker, so each range must begin after the last. */
+static void separate_ranges(struct esk_aborted_range *ranges, size_t count) {
+    qsort(ranges, count, sizeof(*ranges), compare_producers_and_markers);
+    for (size_t i = count - 1; i > 0; i--) {
+        struct esk_aborted_range *earlier = &ranges[i - 1], *later = &ranges[i];
+        if (earlier->producer_id == later->producer_id &&
+            later->first_offset <= earlier->marker_offset) {
+            earlier->first_offset = ESK_MIN(earlier->first_offset, later->first_offset);
+            later->first_offset = earlier->marker_offset + 1;
+        }
+    }
+}
+
 static void list_aborted(struct esk_kafka_call *call, const struct esk_fetch_item *item,
                          struct esk_kafka_fetch_response_partition_data *data) {
-    const struct esk_aborted_range *ranges = (const void *)item->aborted.data;
+    struct esk_aborted_range *ranges = (void *)item->aborted.data;
     size_t count = item->aborted.size / sizeof(*ranges);
+    separate_ranges(ranges, count);
     struct esk_kafka_fetch_response_aborted_transaction *listed;
     data->aborted_transactions.items = ESK_KAFKA_NEW(call, listed, count);
     data->aborted_transactions.count = (int32_t)count;
