@@ -5,8 +5,8 @@ remedy that the brokers print. Afterwards:
 - Every acknowledged record is readable, or on the plan's list. Without a plan, the list is empty.
 - No record is invented or doubled.
 - The list has no record of which a participating volume has an intact batch or journal frame.
-  `accept-loss` reads no frame below a checkpoint, and fills from lost/ only a segment that was
-  never compacted and has its index.
+  `accept-loss` reads no frame below a checkpoint, and takes no segment with transactions from
+  lost/, so the copies there do not count.
 - A transaction that the plan does not list keeps its outcome. One that was open is aborted."""
 
 import dataclasses
@@ -90,16 +90,12 @@ def harm_files(run: CopiesRun, volume: pathlib.Path, groups: list[pathlib.Path])
             harm_file(run, run.random.choice(paths), run.random)
 
 
-def harm_replica(run: CopiesRun, folder: pathlib.Path, draw: random.Random) -> bool:
-    """Replicas that get equal generators lose the same parts. Returns whether the replica still
-    knows the position of each batch."""
-    knows_positions = not any(folder.glob("*.*.segment"))
+def harm_replica(run: CopiesRun, folder: pathlib.Path, draw: random.Random) -> None:
+    """Replicas that get equal generators lose the same parts."""
     for _ in range(draw.randint(1, 3)):
         pattern, place = draw.choice(["*.segment"] * 3 + ["*.index", "*.snapshot"]), draw.random()
         if paths := sorted(folder.glob(pattern)):
             harm_file(run, paths[int(place * len(paths))], draw)
-            knows_positions &= pattern != "*.index"
-    return knows_positions
 
 
 # --- What is still intact ---
@@ -378,10 +374,9 @@ def lose_all_copies(run: CopiesRun, log: Log) -> None:
                    for folder in folders)
     uploaded = {record.offset for record in log.between(log.start, log.end)
                 if record.offset < released and log.config.get("tiered")}
-    is_fillable = True
     for folder in folders:
         seed = common if run.random.random() < 0.8 else run.random.random()
-        is_fillable &= harm_replica(run, folder, random.Random(seed))
+        harm_replica(run, folder, random.Random(seed))
     copies = [*map(intact_offsets, folders)]
     site.launch(site.brokers)
     if site.is_cluster or has_started(site.brokers[0]):
@@ -390,7 +385,7 @@ def lose_all_copies(run: CopiesRun, log: Log) -> None:
     else:
         plan = recover(run, site.brokers[0])
         site.start(site.brokers)
-    set_aside = [intact_offsets(path) for folder in folders if plan.is_online and not is_fillable
+    set_aside = [intact_offsets(path) for folder in folders if plan.is_online
                  for path in folder.parents[1].glob(f"lost/{folder.name}*")]
     intact = uploaded | set.intersection(*copies) | set.union(*copies).difference(*set_aside)
     adopt_outcome(run, plan, {each: intact if each is log else set() for each in run.logs})

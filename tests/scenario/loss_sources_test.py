@@ -7,7 +7,7 @@ import shutil
 import pytest
 from damaged_tier_test import flip_snapshot, folder_of, lose_folder_and_journal
 
-from harness import bucket
+from harness import bucket, damage
 from harness.kafka_errors import Errors
 from harness.plans import accept_loss, ranges, read_plan
 from harness.restores import (
@@ -277,3 +277,44 @@ def test_a_second_plan_waits_for_the_replicas_that_the_first_has_set_aside(make_
     assert not scrub_all(cluster.settle())
     assert accept_loss(cluster[1], "t")["lost"] == []
     expect(cluster, records(0, 14))
+
+
+def abort_in_the_middle(make_cluster):
+    """Returns the stopped cluster, and the name of the sealed segment with the transaction."""
+    cluster = make_cluster(3, *QUICK)
+    cluster[1].client().create_topic("t", segment_bytes=8192)
+    write(cluster.settle()[1], 0, 7)
+    Producer(cluster.leader("t").kafka()).run(False, "t", "aborted")
+    client = cluster[1].client()
+    until(lambda: client.get("/topics/t").json["partitions"][0]["high_watermark"] == 9)
+    write(cluster[1], 7, 16)
+    stop_without_replay(cluster, record(15))
+    [path] = (path for path in folder_of(cluster[1]).glob("*.segment")
+              if b"aborted" in path.read_bytes())
+    return cluster, path.name
+
+
+def test_an_abort_outlives_the_snapshot_and_its_segments_header(make_cluster):
+    cluster, name = abort_in_the_middle(make_cluster)
+    for node in cluster:
+        damage.flip(folder_of(node) / name, 20)
+        flip_snapshot(folder_of(node))
+    start_all(cluster)
+    assert ranges(accept_loss(cluster[1], "t"), "kept") == [(0, 18)]
+    expect(cluster, records(0, 16))
+
+
+def test_an_aborted_record_does_not_return_from_lost_to_a_log_that_has_forgotten_it(make_cluster):
+    cluster, name = abort_in_the_middle(make_cluster)
+    set_aside(cluster, cluster[3])
+    stop_without_replay(cluster, record(15))
+    for node in cluster:
+        os.truncate(folder_of(node) / name, 4096)
+        flip_snapshot(folder_of(node))
+    start_all(cluster)
+    accept_loss(cluster[1], "t")
+    assert not scrub_all(cluster.settle())
+    assert any("may be in" in note for note in until(lambda: read_plan(cluster[1], "t"))["notes"])
+    assert ranges(accept_loss(cluster[1], "t"), "lost") == [(5, 12)]
+    until(lambda: scrub_all(cluster))
+    expect(cluster, records(0, 5) + records(10, 16))

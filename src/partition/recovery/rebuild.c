@@ -10,6 +10,7 @@
 #include "partition/producers/producer_state.h"
 #include "partition/recovery/recovery.h"
 #include "partition/salvage.h"
+#include "storage/repair/patch.h"
 #include "storage/repair/salvage.h"
 
 struct scan {
@@ -184,6 +185,22 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
                : ESK_MAX(start, partition->segments[count - 2]->base_offset);
 }
 
+/* A running node repairs a file's header by itself, and then serves the batches behind it. */
+static enum esk_err visit_batches(struct scan *scan, const struct esk_segment_summary *summary,
+                                  struct esk_error *error) {
+    const struct esk_storage *storage = scan->partition->shard->options.storage;
+    const uint64_t group_id = scan->partition->group_id;
+    const struct esk_segment_file file = {.base_offset = summary->base_offset,
+                                          .revision = summary->revision};
+    if (!eski_keeps_all(scan->partition->shard) &&
+        esk_segment_sealed_bytes(storage, group_id, &file) > 0) {
+        /* After a failure, the segment counts as damaged. */
+        (void)!esk_segment_patch_header(storage, group_id, file.base_offset, file.revision,
+                                        &(bool){false}, &(struct esk_error){});
+    }
+    return esk_segment_visit_batches(storage, group_id, summary, take_batch, scan, error);
+}
+
 static enum esk_err scan_segment(struct scan *scan, struct esk_error *error) {
     struct esk_partition *partition = scan->partition;
     const struct eski_segment *segment = scan->segment;
@@ -202,11 +219,7 @@ static enum esk_err scan_segment(struct scan *scan, struct esk_error *error) {
         }
         return ESK_OK;
     }
-    enum esk_err err =
-        segment->bytes == 0
-            ? ESK_OK
-            : esk_segment_visit_batches(partition->shard->options.storage, partition->group_id,
-                                        &summary, take_batch, scan, error);
+    enum esk_err err = segment->bytes == 0 ? ESK_OK : visit_batches(scan, &summary, error);
     if (err == ESK_OK && (segment->revision > 0 || scan->next_offset == segment->end_offset)) {
         esk_offset_set_add(&partition->recovery->verified, segment->base_offset,
                            segment->base_offset + 1);
