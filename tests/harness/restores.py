@@ -42,9 +42,16 @@ def wait_until_equal(cluster):
                                cluster.replicas("t").values()}) == 1)
 
 
+def read_unless_released(path):
+    try:
+        return path.read_bytes()
+    except FileNotFoundError:
+        return b""
+
+
 def wait_for_segments(broker, value):
     """Waits until an idle node has written the value to a segment. A stop may run out of time."""
-    until(lambda: any(value.encode() in path.read_bytes()
+    until(lambda: any(value.encode() in read_unless_released(path)
                       for path in broker.data_dir.glob("groups/*/*.segment")))
 
 

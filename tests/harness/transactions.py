@@ -68,8 +68,8 @@ class Producer:
         return self.become(self.call("EndTxn", 5 if self.is_new else 3, Committed=commits))
 
     def run(self, commits, topic, *records, **fields):
-        assert (self.send(topic, *records, **fields), self.end(commits)) == (
-            Errors.NONE, Errors.NONE)
+        codes = self.send(topic, *records, **fields), self.end(commits)
+        assert codes == (Errors.NONE, Errors.NONE), codes
 
 
 def stable_offset_of(kafka, group, topic):

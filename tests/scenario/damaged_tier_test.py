@@ -221,12 +221,13 @@ def test_a_cluster_that_accepts_a_loss_saves_the_stored_manifest(make_cluster, o
     wait_until_listed(store, client)
     Producer(holder.kafka()).run(False, "t", "aborted")
     holder.stop()
-    manifest, objects = next(store.glob("**/list.b")).read_bytes(), set(store.glob("**/*.records"))
+    manifests = {path.read_bytes() for path in store.glob("**/list.[ab]")}  # A stop may part them.
+    objects = set(store.glob("**/*.records"))
     lose_folder_and_journal(folder_of(holder))
     holder.start()
     accept_loss(holder, "t", "0", "--without-uploads")
     name = holder.wait_for_event("tier-manifest-saved")["object"]
-    assert (store / f"{name}.b").read_bytes() == manifest
+    assert (store / f"{name}.b").read_bytes() in manifests
     fill(holder.client(), 44, 52)
-    until(lambda: next(store.glob("**/list.b")).read_bytes() != manifest)
+    until(lambda: next(store.glob("**/list.b")).read_bytes() not in manifests)
     assert all(path.exists() for path in objects)

@@ -132,6 +132,8 @@ def test_a_producer_gets_a_new_id_after_its_coordinator_has_lost_transactions(cl
     for broker in cluster[1], cluster[2]:
         broker.wait_for_event("journal-lost")
     accept_loss(cluster[3], "$offsets", "0")
+    accept_loss(cluster[3])
+    cluster.settle()  # After the restart, leaders return to their preferred nodes.
     successor = until(connect)
     assert successor.id != producer.id
     successor.run(True, "log", "new")
