@@ -174,26 +174,29 @@ static enum esk_err audit_log(struct filling *filling) {
     return err;
 }
 
-/* A read error counts as a transaction. */
-static bool has_transactions(const struct filling *filling, const char *path,
-                             const struct esk_buffer *copy) {
-    const struct esk_run *runs = (const void *)copy->data;
+/* Cuts the transactional batches out of a copy's runs, and all batches after a read error. */
+static void drop_transactions(const struct filling *filling, const char *path,
+                              struct esk_buffer *copy) {
+    ESK_CLEANUP(esk_buffer_fini) struct esk_buffer all = *copy;
+    const struct esk_run *runs = (const void *)all.data;
     struct esk_file *file = nullptr;
     uint8_t bytes[ESK_BATCH_HEADER_BYTES];
     struct esk_batch_header header = {};
-    bool is_plain = esk_file_open(filling->own.storage->platform, path, ESK_FILE_READ, &file,
-                                  nullptr) == ESK_OK;
-    for (size_t i = 0; i < copy->size / sizeof(*runs); i++) {
+    bool is_read = esk_file_open(filling->own.storage->platform, path, ESK_FILE_READ, &file,
+                                 nullptr) == ESK_OK;
+    *copy = (struct esk_buffer){};
+    for (size_t i = 0; i < all.size / sizeof(*runs); i++) {
         const uint64_t end = esk_run_has_epoch(&runs[i]) ? runs[i].position + runs[i].bytes : 0;
-        for (uint64_t at = runs[i].position; is_plain && at < end; at += header.size_bytes) {
-            is_plain = esk_file_read_exactly(file, bytes, sizeof(bytes),
-                                             ESK_SEGMENT_HEADER_BYTES + at, nullptr) == ESK_OK &&
-                       esk_batch_parse_stored(bytes, end - at, &header) == nullptr &&
-                       (header.attributes & ESK_BATCH_TRANSACTIONAL) == 0;
+        for (uint64_t at = runs[i].position; is_read && at < end; at += header.size_bytes) {
+            is_read = esk_file_read_exactly(file, bytes, sizeof(bytes),
+                                            ESK_SEGMENT_HEADER_BYTES + at, nullptr) == ESK_OK &&
+                      esk_batch_parse_stored(bytes, end - at, &header) == nullptr;
+            if (is_read && (header.attributes & ESK_BATCH_TRANSACTIONAL) == 0) {
+                esk_runs_add_batch(copy, runs[i].kind, runs[i].segment_offset, at, &header);
+            }
         }
     }
     esk_file_close(file);
-    return !is_plain;
 }
 
 static bool fill_from_copy(struct search *search, const char *path) {
@@ -204,11 +207,8 @@ static bool fill_from_copy(struct search *search, const char *path) {
                                             .path = path};
     /* A copy that cannot be read counts as damaged. */
     (void)!esk_segment_audit(&audit, &filling->request->segment, &(struct esk_error){});
-    /* A partition that has derived its aborted transactions from the damaged log would show the
-     * returning ones as committed. Their neighbours stay out too, because a repair would take
-     * those as the proof of the batches before them. */
-    if (has_transactions(filling, path, &copy)) {
-        return false;
+    if (filling->request->skips_transactions) {
+        drop_transactions(filling, path, &copy);
     }
     const struct esk_run *runs = (const void *)copy.data;
     for (size_t i = 0; filling->err == ESK_OK && i < copy.size / sizeof(*runs); i++) {

@@ -20,6 +20,7 @@ char *esk_set_aside_pattern(const struct esk_storage *storage, uint64_t group_id
 struct esk_set_aside_fill {
     struct esk_segment_summary segment;       /* It was never compacted. */
     struct esk_segment_summary neighbours[2]; /* One with `bytes` 0 is not read. */
+    bool skips_transactions;                  /* Leaves out their batches and markers. */
 };
 /* Adds to `found` the damaged offsets of a segment whose batches in lost/ fit the log, as `esker
  * recover` requires of its sources: they have the positions of the damage, and their leader epochs

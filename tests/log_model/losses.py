@@ -5,8 +5,8 @@ remedy that the brokers print. Afterwards:
 - Every acknowledged record is readable, or on the plan's list. Without a plan, the list is empty.
 - No record is invented or doubled.
 - The list has no record of which a participating volume has an intact batch or journal frame.
-  `accept-loss` reads no frame below a checkpoint, and takes no segment with transactions from
-  lost/, so the copies there do not count.
+  `accept-loss` reads no frame below a checkpoint. The copies in lost/ do not count if the topic
+  is compacted, or if the partition has lost its majority.
 - A transaction that the plan does not list keeps its outcome. One that was open is aborted."""
 
 import dataclasses
@@ -385,7 +385,8 @@ def lose_all_copies(run: CopiesRun, log: Log) -> None:
     else:
         plan = recover(run, site.brokers[0])
         site.start(site.brokers)
-    set_aside = [intact_offsets(path) for folder in folders if plan.is_online
+    is_excused = plan.is_online and (log.has_policy("compact") or plan.loses(log, log.end))
+    set_aside = [intact_offsets(path) for folder in folders if is_excused
                  for path in folder.parents[1].glob(f"lost/{folder.name}*")]
     intact = uploaded | set.intersection(*copies) | set.union(*copies).difference(*set_aside)
     adopt_outcome(run, plan, {each: intact if each is log else set() for each in run.logs})

@@ -304,17 +304,67 @@ def test_an_abort_outlives_the_snapshot_and_its_segments_header(make_cluster):
     expect(cluster, records(0, 16))
 
 
-def test_an_aborted_record_does_not_return_from_lost_to_a_log_that_has_forgotten_it(make_cluster):
+def cut_segment(path):
+    os.truncate(path, 4096)
+
+
+def spoil_transaction(path):
+    """The batch's intact header proves the copy in lost/."""
+    damage.flip(path, path.read_bytes().index(b"aborted"))
+
+
+def damage_transaction(make_cluster, harm, loses_snapshot):
+    """Only a folder in lost/ of node 3 has the transaction."""
     cluster, name = abort_in_the_middle(make_cluster)
     set_aside(cluster, cluster[3])
     stop_without_replay(cluster, record(15))
     for node in cluster:
-        os.truncate(folder_of(node) / name, 4096)
+        harm(folder_of(node) / name)
+        if loses_snapshot:
+            flip_snapshot(folder_of(node))
+    start_all(cluster)
+    if loses_snapshot:
+        accept_loss(cluster[1], "t")
+    return cluster.settle()
+
+
+def test_a_transaction_returns_from_lost_with_its_outcome(make_cluster):
+    cluster = damage_transaction(make_cluster, cut_segment, loses_snapshot=False)
+    assert not scrub_all(cluster)
+    assert accept_loss(cluster[1], "t")["lost"] == []
+    until(lambda: scrub_all(cluster))
+    expect(cluster, records(0, 16))
+
+
+@pytest.mark.parametrize(("harm", "lost"), [
+    (spoil_transaction, (7, 8)), pytest.param(cut_segment, (7, 9), marks=pytest.mark.slow)])
+def test_an_aborted_record_does_not_return_to_a_log_that_has_forgotten_it(make_cluster, harm, lost):
+    cluster = damage_transaction(make_cluster, harm, loses_snapshot=True)
+    assert not scrub_all(cluster)
+    assert any("may be in" in note for note in until(lambda: read_plan(cluster[1], "t"))["notes"])
+    assert ranges(accept_loss(cluster[1], "t"), "lost") == [lost]
+    until(lambda: scrub_all(cluster))
+    expect(cluster, records(0, 16))
+
+
+@pytest.mark.slow
+def test_a_recovery_derives_the_aborts_of_the_batches_that_a_backup_returns(make_cluster,
+                                                                            data_root):
+    cluster, name = abort_in_the_middle(make_cluster)
+    start_all(cluster)
+    cluster.settle()[1].esk("backup", data_root / "backup")
+    stop_without_replay(cluster, record(15))
+    for node in cluster:
+        cut_segment(folder_of(node) / name)
         flip_snapshot(folder_of(node))
     start_all(cluster)
     accept_loss(cluster[1], "t")
-    assert not scrub_all(cluster.settle())
-    assert any("may be in" in note for note in until(lambda: read_plan(cluster[1], "t"))["notes"])
-    assert ranges(accept_loss(cluster[1], "t"), "lost") == [(5, 12)]
-    until(lambda: scrub_all(cluster))
-    expect(cluster, records(0, 5) + records(10, 16))
+    cluster.settle()
+    for node in cluster:
+        node.process.terminate()
+        assert node.wait_exit() == 0
+    plan = cluster[1].recover(cluster[2].data_dir, data_root / "backup")
+    [row] = [row for row in plan["partitions"] if row["topic"] == "t"]
+    assert ranges(row, "kept")[0] == (0, 18)
+    cluster[1].start()
+    assert cluster[1].client().values("t") == records(0, 16)

@@ -16,6 +16,7 @@
 #define WINDOW_KIND 1
 #define EMPTY_STAYS_KIND 3
 #define HOLES_KIND 116
+#define UNREAD_KIND 117
 #define EMPTY_STAYS_BYTES 10 /* The kind, version and offset fields. */
 #define WINDOW_HEAD_BYTES 30 /* The kind, version, id, index, next and count fields. */
 #define RUN_BYTES 16
@@ -98,13 +99,14 @@ void eski_window_encode(struct esk_buffer *buffer, const struct eski_producer *p
     }
 }
 
-static void holes_encode(const struct esk_offset_set *holes, struct esk_buffer *buffer) {
+static void offsets_encode(uint8_t kind, const struct esk_offset_set *offsets,
+                           struct esk_buffer *buffer) {
     const size_t start = buffer->size;
-    if (holes->count > 0) {
+    if (offsets->count > 0) {
         esk_buffer_u32(buffer, 0);
-        esk_buffer_u8(buffer, HOLES_KIND);
+        esk_buffer_u8(buffer, kind);
         esk_buffer_u8(buffer, 1);
-        esk_offset_set_encode(holes, buffer);
+        esk_offset_set_encode(offsets, buffer);
         esk_store_u32(buffer->data + start, (uint32_t)(buffer->size - start - 4));
     }
 }
@@ -116,7 +118,8 @@ void eski_producers_begin_snapshot(struct eski_producers *producers, struct esk_
     eski_transactions_encode(&producers->transactions, buffer);
     eski_manifest_encode(producers, buffer);
     eski_mirrored_encode(producers->copy, buffer);
-    holes_encode(&producers->holes, buffer);
+    offsets_encode(HOLES_KIND, &producers->holes, buffer);
+    offsets_encode(UNREAD_KIND, &producers->transactions.unread, buffer);
     if (producers->empty_stays_from != UINT64_MAX) {
         esk_buffer_u32(buffer, EMPTY_STAYS_BYTES);
         esk_buffer_u8(buffer, EMPTY_STAYS_KIND);
@@ -219,10 +222,12 @@ static enum esk_err part_decode(struct eski_producers *producers, struct esk_sli
     if (is_first_version && bytes.data[0] == ESKI_COPY_KIND) {
         return eski_mirrored_decode(producers, bytes, error);
     }
-    if (is_first_version && bytes.data[0] == HOLES_KIND) {
-        return esk_offset_set_decode(esk_slice(bytes.data + 2, bytes.size - 2), &producers->holes)
+    if (is_first_version && (bytes.data[0] == HOLES_KIND || bytes.data[0] == UNREAD_KIND)) {
+        struct esk_offset_set *offsets =
+            bytes.data[0] == HOLES_KIND ? &producers->holes : &producers->transactions.unread;
+        return esk_offset_set_decode(esk_slice(bytes.data + 2, bytes.size - 2), offsets)
                    ? ESK_OK
-                   : esk_fail(error, ESK_ERR_CORRUPT, "its holes are malformed");
+                   : esk_fail(error, ESK_ERR_CORRUPT, "its ranges of offsets are malformed");
     }
     if (!is_first_version || bytes.data[0] != EMPTY_STAYS_KIND) {
         return window_decode(producers, bytes, error);

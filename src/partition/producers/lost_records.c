@@ -99,7 +99,9 @@ bool eski_producers_forget_lost(struct eski_producers *producers, uint64_t first
     }
     /* New records may get these offsets. */
     has_changed |= esk_offset_set_count_in(&producers->holes, first, end) > 0;
+    has_changed |= esk_offset_set_count_in(&producers->transactions.unread, first, end) > 0;
     esk_offset_set_remove(&producers->holes, first, end);
+    esk_offset_set_remove(&producers->transactions.unread, first, end);
     /* A Kafka client's new empty values may get lower offsets than its first lost record had. */
     if (end == UINT64_MAX && producers->empty_stays_from != UINT64_MAX &&
         producers->empty_stays_from > first) {

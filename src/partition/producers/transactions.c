@@ -27,6 +27,7 @@ void eski_transactions_init(struct eski_transactions *transactions) {
 void eski_transactions_fini(struct eski_transactions *transactions) {
     esk_participants_fini(&transactions->participants);
     esk_aborted_fini(&transactions->aborted);
+    esk_offset_set_fini(&transactions->unread);
     eski_transactions_discard(transactions);
 }
 

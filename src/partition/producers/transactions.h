@@ -5,6 +5,7 @@
 #pragma once
 
 #include "model/aborted.h"
+#include "model/offset_set.h"
 #include "model/participants.h"
 
 #define ESKI_TRANSACTIONS_KIND 4 /* The kind of the transactions' part in a snapshot. */
@@ -14,6 +15,9 @@ struct eski_producer_state_trailer;
 struct eski_transactions {
     struct esk_participants participants;
     struct esk_aborted aborted;
+    /* The offsets that were damaged when this state was derived from the segments. It lacks their
+     * aborts, so a transactional batch may return there only if the state is derived again. */
+    struct esk_offset_set unread;
     uint64_t index; /* The Raft index of the last entry that changed `participants` or `aborted`. */
     /* Maps a producer id to its newest marker that this leader has submitted but not applied. */
     struct esk_u64_map closing;

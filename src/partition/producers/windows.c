@@ -143,6 +143,7 @@ void eski_producers_count_aborted(struct eski_producers *producers) {
 
 void eski_producers_trim_aborted(struct eski_producers *producers, uint64_t offset) {
     esk_aborted_trim(&producers->transactions.aborted, offset);
+    esk_offset_set_remove(&producers->transactions.unread, 0, offset);
     eski_producers_count_aborted(producers);
 }
 

@@ -54,6 +54,12 @@ static void abort_up_to(struct esk_partition *partition, const struct esk_partic
 
 void eski_markers_note_loss(struct esk_partition *partition, uint64_t start_offset,
                             uint64_t end_offset) {
+    /* In a running cluster, the offsets stay damaged, and a repair may still find their batches. */
+    if (!eski_keeps_all(partition->shard) &&
+        esk_log_shard_has_level(partition->shard, ESK_LEVEL_HOLES)) {
+        esk_offset_set_add(&partition->producers.transactions.unread, start_offset, end_offset);
+        partition->recovery->has_rebuilt_state = true;
+    }
     ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
         const struct esk_plan_transaction noted = {open->producer_id, open->first_offset};
         struct producer *producer = obtain(partition, open->producer_id);

@@ -412,8 +412,10 @@ enum esk_err eski_salvage_state(struct esk_partition *partition,
 /* An earlier salvage may have derived the snapshot from segments whose damage is now filled. It has
  * not written one that is ahead of the checkpoint. */
 static bool may_have_stale_transactions(const struct esk_partition *partition) {
-    return partition->shard->options.salvage->may_be_patched && partition->recovery->was_lost &&
-           partition->producers.transactions.index <= partition->applied_index &&
+    const struct eski_transactions *transactions = &partition->producers.transactions;
+    return partition->shard->options.salvage->may_be_patched &&
+           (partition->recovery->was_lost || transactions->unread.count > 0) &&
+           transactions->index <= partition->applied_index &&
            eski_rebuild_known_offset(partition) <= partition->next_offset;
 }
 

@@ -337,7 +337,7 @@ static enum esk_err open_segment(struct eski_repair_attempt *attempt) {
         err = esk_segment_patch_header(attempt->storage, file->group_id, file->number,
                                        file->revision, &attempt->had_bad_header, &attempt->error);
     }
-    if (err == ESK_OK && attempt->fill.segment.bytes > 0) {
+    if (err == ESK_OK && attempt->may_fill && attempt->fill.segment.bytes > 0) {
         ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set filled = {};
         const bool writes = true;
         err = esk_set_aside_fill(attempt->storage, file->group_id, &attempt->fill, writes, &filled,
@@ -388,12 +388,13 @@ static void begin_with_files(struct eski_file_waiter *waiter) {
     } else {
         attempt->is_stored = eski_segment_at(partition, attempt->file.number)->stored;
         attempt->has_other_copy = eski_has_other_copy(partition, attempt->file.number);
-        for (size_t i = 0; attempt->damage->may_fill && i < partition->segment_count; i++) {
+        for (size_t i = 0; i < partition->segment_count; i++) {
             if (partition->segments[i]->base_offset == attempt->file.number) {
                 attempt->fill = eski_set_aside_request(partition, i);
-                attempt->damage->may_fill = false;
             }
         }
+        attempt->may_fill = attempt->damage->may_fill;
+        attempt->damage->may_fill = false;
         eski_attempt_run(attempt, open_segment, opened);
     }
 }

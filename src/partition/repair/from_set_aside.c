@@ -6,7 +6,8 @@
  * compacted, a matching batch also proves the batches before it, because two Raft logs that agree
  * on an entry agree on all earlier entries (Raft thesis, 3.5).
  *
- * Where nothing proves a batch, an accepted plan still takes it if it fits the log. */
+ * Where nothing proves a batch, an accepted plan still takes it if it fits the log. Neither way
+ * returns a transaction to offsets whose aborts the partition does not know. */
 #include "partition/repair/repair_private.h"
 
 #include "model/record_batch.h"
@@ -36,7 +37,9 @@ static bool match_batches(void *context, struct esk_slice copy) {
         const uint8_t *batch = copy.data + at;
         if (esk_batch_cursor_peek(&cursor, batch) != nullptr ||
             cursor.header.size_bytes > copy.size - at ||
-            esk_batch_cursor_take(&cursor, batch) != nullptr) {
+            esk_batch_cursor_take(&cursor, batch) != nullptr ||
+            (attempt->fill.skips_transactions &&
+             (cursor.header.attributes & ESK_BATCH_TRANSACTIONAL) != 0)) {
             break;
         }
         bool is_same = is_same_batch(local + at, batch, cursor.header.size_bytes);
@@ -71,9 +74,13 @@ static struct esk_segment_summary original_part(const struct esk_partition *part
 
 struct esk_set_aside_fill eski_set_aside_request(const struct esk_partition *partition,
                                                  size_t index) {
-    return (struct esk_set_aside_fill){original_part(partition, index),
-                                       {original_part(partition, index > 0 ? index - 1 : SIZE_MAX),
-                                        original_part(partition, index + 1)}};
+    const struct eski_segment *segment = partition->segments[index];
+    return (struct esk_set_aside_fill){
+        original_part(partition, index),
+        {original_part(partition, index > 0 ? index - 1 : SIZE_MAX),
+         original_part(partition, index + 1)},
+        esk_offset_set_count_in(&partition->producers.transactions.unread, segment->base_offset,
+                                segment->end_offset) > 0};
 }
 
 void eski_mention_set_aside(struct eski_repair_attempt *attempt) {

@@ -161,7 +161,8 @@ struct eski_repair_attempt {
     struct esk_buffer
         matched; /* Batches from lost/ that match the damaged range (from_set_aside.c). */
 
-    struct esk_set_aside_fill fill; /* Has a segment only if the damage had `may_fill`. */
+    struct esk_set_aside_fill fill;
+    bool may_fill; /* See struct eski_damage. */
 
     /* Used by snapshot.c. */
     struct esk_buffer snapshot;
