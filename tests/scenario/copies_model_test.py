@@ -26,12 +26,12 @@ SEEDS = {
 LOSS_SEEDS = {
     21: {"lost_mounts", "lost_objects", "plans"},
     5: {"lost_majorities"},
-    10: {"rewritten_repeats"},
+    10: {"plans"},  # A second recovery meets the gap of the first.
     219: {"plans"},  # A segment's header and the snapshot are damaged.
     41: {"plans"},  # A segment is truncated.
     42: {"lost_files", "lost_objects", "lost_volumes"},
     1002: {"accepted_plans", "lost_copies", "lost_last_objects"},
-    1062: {"lost_last_objects"},  # The lost object's batches are still cached.
+    1062: {"lost_last_objects", "rewritten_repeats"},  # The lost object's batches are still cached.
     1119: {"accepted_plans"},  # Only the lost replicas have the survivor's damaged records.
 }
 
