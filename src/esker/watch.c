@@ -25,7 +25,7 @@ static void log_progress(const struct esk_progress *progress, const struct esk_l
         esk_field_u64("total_bytes", progress->total_bytes)};
     const size_t count = countof(fields);
     esk_log_line(log, ESK_LOG_INFO, "start-progress",
-                 "the broker is still starting, and opens its client ports afterwards", fields,
+                 "the start or recovery is still running, and no client port is open", fields,
                  progress->total_bytes > 0 ? count : count - 2);
 }
 
