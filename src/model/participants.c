@@ -44,6 +44,19 @@ void esk_participants_remove(struct esk_participants *participants, uint64_t pro
     free(row);
 }
 
+void esk_participants_begin_later(struct esk_participants *participants, uint64_t producer_id,
+                                  uint64_t first_offset) {
+    struct esk_participant *row = esk_u64_map_get(&participants->by_id, producer_id);
+    struct esk_link *next = row->link.next;
+    while (next != &participants->open &&
+           ((const struct esk_participant *)next)->first_offset < first_offset) {
+        next = next->next;
+    }
+    row->first_offset = first_offset;
+    esk_list_remove(&row->link);
+    esk_list_append(next, &row->link);
+}
+
 static void forget_ended_before(struct esk_participants *participants, int64_t time_ms) {
     struct esk_participant *row;
     while ((row = (void *)esk_list_first(&participants->ended)) != nullptr &&

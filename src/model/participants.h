@@ -53,5 +53,8 @@ bool esk_participants_have_ended(const struct esk_participants *participants, ui
 /* Stores a copy of `row` as the producer's state, at the end of the open or ended list. Also
  * removes the rows that ended more than ESK_PARTICIPANT_IDLE_MS before row->changed_ms. */
 void esk_participants_put(struct esk_participants *participants, const struct esk_participant *row);
+/* Raises the first offset of an open transaction, and keeps the open ones in order. */
+void esk_participants_begin_later(struct esk_participants *participants, uint64_t producer_id,
+                                  uint64_t first_offset);
 /* Forgets a producer that has a row. */
 void esk_participants_remove(struct esk_participants *participants, uint64_t producer_id);

@@ -38,7 +38,8 @@ struct esk_damage_search {
     bool fills; /* An accepted plan lets the repair take `set_aside`, which it does soon. */
     /* The outputs, which the caller frees: */
     struct esk_offset_set lost;
-    struct esk_offset_set set_aside; /* The part of `lost` for which lost/ has batches that fit. */
+    struct esk_offset_set set_aside;  /* The part of `lost` for which lost/ has batches that fit. */
+    struct esk_offset_set unfillable; /* The part of `lost` that lost/ could not fill for sure. */
     char *folders; /* The pattern of the replica's folders in lost/, if a plan may need it. */
     struct esk_error error;
 };

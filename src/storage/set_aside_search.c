@@ -174,7 +174,7 @@ static enum esk_err audit_log(struct filling *filling) {
     return err;
 }
 
-/* Cuts the transactional batches out of a copy's runs, and all batches after a read error. */
+/* Cuts the skipped batches out of a copy's runs, and all batches after a read error. */
 static void drop_transactions(const struct filling *filling, const char *path,
                               struct esk_buffer *copy) {
     ESK_CLEANUP(esk_buffer_fini) struct esk_buffer all = *copy;
@@ -191,7 +191,7 @@ static void drop_transactions(const struct filling *filling, const char *path,
             is_read = esk_file_read_exactly(file, bytes, sizeof(bytes),
                                             ESK_SEGMENT_HEADER_BYTES + at, nullptr) == ESK_OK &&
                       esk_batch_parse_stored(bytes, end - at, &header) == nullptr;
-            if (is_read && (header.attributes & ESK_BATCH_TRANSACTIONAL) == 0) {
+            if (is_read && !esk_set_aside_skips(filling->request, &header)) {
                 esk_runs_add_batch(copy, runs[i].kind, runs[i].segment_offset, at, &header);
             }
         }

@@ -5,8 +5,8 @@ remedy that the brokers print. Afterwards:
 - Every acknowledged record is readable, or on the plan's list. Without a plan, the list is empty.
 - No record is invented or doubled.
 - The list has no record of which a participating volume has an intact batch or journal frame.
-  `accept-loss` reads no frame below a checkpoint. The copies in lost/ do not count if the topic
-  is compacted, or if the partition has lost its majority.
+  `accept-loss` reads no frame below a checkpoint. In a compacted topic, the copies in lost/ do not
+  count.
 - A transaction that the plan does not list keeps its outcome. One that was open is aborted."""
 
 import dataclasses
@@ -151,10 +151,24 @@ def recover(run: CopiesRun, broker: Any, *sources: pathlib.Path) -> Plan:
     return Plan(plan["partitions"])
 
 
+def join_replicas(run: CopiesRun) -> Plan:
+    """Recovers the cluster from all its volumes."""
+    site, (first, *others) = run.site, run.site.brokers
+    site.stop_all(kills=False)
+    plan = recover(run, first, *(broker.machine.volume for broker in others))
+    run.discard(broker.machine for broker in others)
+    site.start(site.brokers)
+    run.paths["joined_replicas"] += 1
+    return plan
+
+
 def accept_plan(run: CopiesRun, accepted: Plan, *words: str) -> bool:
     """Returns whether there was a loss to accept."""
     broker = run.site.running[0]
     plan = read_plan(broker, *words)
+    if plan and any("run esker recover" in note for note in plan["notes"]):
+        accepted.partitions += join_replicas(run).partitions
+        return True
     if not plan or not plan["partitions"]:
         return False
     command = *COMMAND, *words, "--apply", plan["id"]
@@ -385,8 +399,8 @@ def lose_all_copies(run: CopiesRun, log: Log) -> None:
     else:
         plan = recover(run, site.brokers[0])
         site.start(site.brokers)
-    is_excused = plan.is_online and (log.has_policy("compact") or plan.loses(log, log.end))
-    set_aside = [intact_offsets(path) for folder in folders if is_excused
+    set_aside = [intact_offsets(path) for folder in folders
+                 if plan.is_online and log.has_policy("compact")
                  for path in folder.parents[1].glob(f"lost/{folder.name}*")]
     intact = uploaded | set.intersection(*copies) | set.union(*copies).difference(*set_aside)
     adopt_outcome(run, plan, {each: intact if each is log else set() for each in run.logs})

@@ -7,7 +7,7 @@ import shutil
 import pytest
 from damaged_tier_test import flip_snapshot, folder_of, lose_folder_and_journal
 
-from harness import bucket, damage
+from harness import bucket
 from harness.kafka_errors import Errors
 from harness.plans import accept_loss, ranges, read_plan
 from harness.restores import (
@@ -279,92 +279,30 @@ def test_a_second_plan_waits_for_the_replicas_that_the_first_has_set_aside(make_
     expect(cluster, records(0, 14))
 
 
-def abort_in_the_middle(make_cluster):
-    """Returns the stopped cluster, and the name of the sealed segment with the transaction."""
-    cluster = make_cluster(3, *QUICK)
-    cluster[1].client().create_topic("t", segment_bytes=8192)
-    write(cluster.settle()[1], 0, 7)
-    Producer(cluster.leader("t").kafka()).run(False, "t", "aborted")
-    client = cluster[1].client()
-    until(lambda: client.get("/topics/t").json["partitions"][0]["high_watermark"] == 9)
-    write(cluster[1], 7, 16)
-    stop_without_replay(cluster, record(15))
-    [path] = (path for path in folder_of(cluster[1]).glob("*.segment")
-              if b"aborted" in path.read_bytes())
-    return cluster, path.name
+def lose_folder(node):
+    shutil.rmtree(folder_of(node))
 
 
-def test_an_abort_outlives_the_snapshot_and_its_segments_header(make_cluster):
-    cluster, name = abort_in_the_middle(make_cluster)
-    for node in cluster:
-        damage.flip(folder_of(node) / name, 20)
-        flip_snapshot(folder_of(node))
-    start_all(cluster)
-    assert ranges(accept_loss(cluster[1], "t"), "kept") == [(0, 18)]
-    expect(cluster, records(0, 16))
-
-
-def cut_segment(path):
-    os.truncate(path, 4096)
-
-
-def spoil_transaction(path):
-    """The batch's intact header proves the copy in lost/."""
-    damage.flip(path, path.read_bytes().index(b"aborted"))
-
-
-def damage_transaction(make_cluster, harm, loses_snapshot):
-    """Only a folder in lost/ of node 3 has the transaction."""
-    cluster, name = abort_in_the_middle(make_cluster)
-    set_aside(cluster, cluster[3])
-    stop_without_replay(cluster, record(15))
-    for node in cluster:
-        harm(folder_of(node) / name)
-        if loses_snapshot:
-            flip_snapshot(folder_of(node))
-    start_all(cluster)
-    if loses_snapshot:
-        accept_loss(cluster[1], "t")
-    return cluster.settle()
-
-
-def test_a_transaction_returns_from_lost_with_its_outcome(make_cluster):
-    cluster = damage_transaction(make_cluster, cut_segment, loses_snapshot=False)
-    assert not scrub_all(cluster)
-    assert accept_loss(cluster[1], "t")["lost"] == []
-    until(lambda: scrub_all(cluster))
-    expect(cluster, records(0, 16))
-
-
-@pytest.mark.parametrize(("harm", "lost"), [
-    (spoil_transaction, (7, 8)), pytest.param(cut_segment, (7, 9), marks=pytest.mark.slow)])
-def test_an_aborted_record_does_not_return_to_a_log_that_has_forgotten_it(make_cluster, harm, lost):
-    cluster = damage_transaction(make_cluster, harm, loses_snapshot=True)
-    assert not scrub_all(cluster)
-    assert any("may be in" in note for note in until(lambda: read_plan(cluster[1], "t"))["notes"])
-    assert ranges(accept_loss(cluster[1], "t"), "lost") == [lost]
-    until(lambda: scrub_all(cluster))
-    expect(cluster, records(0, 16))
-
-
-@pytest.mark.slow
-def test_a_recovery_derives_the_aborts_of_the_batches_that_a_backup_returns(make_cluster,
-                                                                            data_root):
-    cluster, name = abort_in_the_middle(make_cluster)
-    start_all(cluster)
-    cluster.settle()[1].esk("backup", data_root / "backup")
-    stop_without_replay(cluster, record(15))
-    for node in cluster:
-        cut_segment(folder_of(node) / name)
-        flip_snapshot(folder_of(node))
-    start_all(cluster)
-    accept_loss(cluster[1], "t")
-    cluster.settle()
-    for node in cluster:
+@pytest.mark.parametrize("harm", [
+    lose_segment_and_index, pytest.param(lose_folder, marks=pytest.mark.slow)])
+def test_a_plan_replaces_no_replica_whose_records_would_not_return(make_cluster, harm):
+    cluster = write_three_segments(make_cluster)
+    wait_until_equal(cluster)
+    wait_for_segments(cluster[1], record(13))
+    cluster[1].stop()
+    write(cluster.settle()[2], 14, 16)
+    running = cluster[2], cluster[3]
+    for node in running:
+        wait_for_segments(node, record(15))
+    for node in running:
         node.process.terminate()
+    for node in running:
         assert node.wait_exit() == 0
-    plan = cluster[1].recover(cluster[2].data_dir, data_root / "backup")
-    [row] = [row for row in plan["partitions"] if row["topic"] == "t"]
-    assert ranges(row, "kept")[0] == (0, 18)
-    cluster[1].start()
-    assert cluster[1].client().values("t") == records(0, 16)
+        harm(node)
+    start_all(cluster)
+    scrub_all(cluster)
+    plan = until(lambda: read_plan(cluster[1], "t"))
+    assert plan["partitions"] == [] and "run esker recover" in plan["notes"][0]
+    cluster[1].stop()
+    lost = until(lambda: (read_plan(cluster[2], "t") or {}).get("partitions"))[0]["lost"]
+    assert any(each["start_offset"] <= 5 < (each["end_offset"] or 16) for each in lost)

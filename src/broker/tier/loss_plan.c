@@ -215,7 +215,7 @@ static void describe_log(struct job *job, struct name name) {
     for (size_t i = 0; loss->remedy == ESK_LOSS_RESTART && i < loss->damaged.count; i++) {
         esk_plan_lose(row, loss->damaged.at[i].first, loss->damaged.at[i].end);
     }
-    if (loss->remedy == ESK_LOSS_SURVIVOR && esk_partition_loss_has_damage(loss)) {
+    if (loss->remedy == ESK_LOSS_SURVIVOR && loss->is_node_damaged) {
         for (size_t i = 0; i < loss->damaged.count; i++) { /* An object repairs its damage. */
             esk_plan_lose(row, ESK_MAX(loss->damaged.at[i].first, uploads->end_offset),
                           loss->damaged.at[i].end);
@@ -262,8 +262,38 @@ static void add_to_plan(struct job *job, struct name name) {
 
 static void inspect_next(struct job *job);
 
+/* The survivor replaces all other replicas. Only `esker recover` can join them. */
+static enum esk_err check_replaced(struct job *job) {
+    struct esk_partition_loss *loss = &job->current.loss;
+    struct esk_offset_set *lacking = &loss->unfillable;
+    if (loss->is_node_lost) {
+        esk_offset_set_add(lacking, 0, loss->extent.start_offset);
+        esk_offset_set_add(lacking, loss->extent.missing.first, loss->extent.missing.end);
+    }
+    if (job->current.start_offset < job->current.end_offset) { /* Uploaded, or trimmed. */
+        esk_offset_set_remove(lacking, 0, ESK_MIN(job->current.end_offset, loss->end_offset));
+    }
+    for (size_t i = 0; i < loss->placement.count; i++) {
+        const uint32_t node = loss->placement.replicas[i].node;
+        uint64_t count = 0;
+        for (size_t j = 0; j < lacking->count; j++) {
+            count +=
+                esk_offset_set_count_in(&loss->intact[i], lacking->at[j].first, lacking->at[j].end);
+        }
+        if (count > 0) {
+            return esk_fail(&loss->error, ESK_ERR_CONFLICT,
+                            "%s has %llu offsets that the newest log lacks. To keep them, "
+                            "stop all nodes, and run esker recover on their data directories. To "
+                            "give them up, stop only that node",
+                            esk_broker_node_label(job->home, node).text, (unsigned long long)count);
+        }
+    }
+    return ESK_OK;
+}
+
 static void on_examined(struct esk_partition_loss *loss, enum esk_err err) {
     struct job *job = job_of(loss);
+    err = err == ESK_OK && loss->remedy == ESK_LOSS_SURVIVOR ? check_replaced(job) : err;
     const struct name name = name_of(job, loss->group_id);
     const bool is_deleted =
         name.topic == nullptr && loss->group_id >= job->home->catalogue.first_topic_group;

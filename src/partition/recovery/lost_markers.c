@@ -20,7 +20,7 @@ struct producer {
     uint64_t marker_serial; /* That of its last ended transaction; 0 if it is unknown. */
     uint64_t lost_start;
     uint64_t lost_end; /* The end of the last lost offsets in its open transaction; 0 if none. */
-    bool has_later_records; /* They follow those offsets, and their serial number is unknown. */
+    uint64_t later_offset; /* Of its first batch after them whose serial is unknown; 0 if none. */
 };
 
 static struct producer *obtain(struct esk_partition *partition, uint64_t producer_id) {
@@ -36,6 +36,7 @@ static bool has_serial(const struct esk_participant *open) {
     return !open->is_rebuilt && open->serial > ESK_REBUILT_SERIAL;
 }
 
+/* The later records, if there are any, become a transaction of their own. */
 static void abort_up_to(struct esk_partition *partition, const struct esk_participant *open,
                         const struct producer *producer) {
     /* The transactions share a marker's offset only if too few offsets are lost. */
@@ -50,6 +51,12 @@ static void abort_up_to(struct esk_partition *partition, const struct esk_partic
     esk_aborted_add(&partition->producers.transactions.aborted, &range);
     eski_producers_count_aborted(&partition->producers);
     partition->recovery->has_rebuilt_state = true;
+    struct esk_participants *participants = &partition->producers.transactions.participants;
+    if (producer->later_offset > 0) {
+        esk_participants_begin_later(participants, range.producer_id, producer->later_offset);
+    } else {
+        esk_participants_remove(participants, range.producer_id);
+    }
 }
 
 void eski_markers_note_loss(struct esk_partition *partition, uint64_t start_offset,
@@ -66,7 +73,7 @@ void eski_markers_note_loss(struct esk_partition *partition, uint64_t start_offs
         esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
         producer->lost_start = start_offset;
         producer->lost_end = end_offset;
-        producer->has_later_records = false;
+        producer->later_offset = 0;
     }
 }
 
@@ -82,16 +89,13 @@ void eski_markers_precede(struct esk_partition *partition, const struct esk_batc
         return;
     }
     if (!is_marker && serial <= ESK_REBUILT_SERIAL) {
-        producer->has_later_records = true;
+        producer->later_offset = producer->later_offset ?: (uint64_t)header->base_offset;
         return;
     }
     if (row->first_offset < producer->lost_end) {
         const uint64_t own = has_serial(row) ? row->serial : producer->marker_serial + 1;
         if (((own ^ serial) & INT32_MAX) != 0) { /* A marker's batch has only these bits. */
             abort_up_to(partition, row, producer);
-            if (!producer->has_later_records) {
-                esk_participants_remove(participants, row->producer_id);
-            }
         }
     }
     producer->lost_end = 0;
@@ -100,11 +104,14 @@ void eski_markers_precede(struct esk_partition *partition, const struct esk_batc
 /* A reconciliation decides the other open transactions. In a running cluster, any marker would end
  * a rebuilt one. */
 void eski_markers_settle(struct esk_partition *partition) {
-    ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
-        const struct producer *producer =
-            esk_u64_map_get(&partition->recovery->producers, open->producer_id);
-        if (producer != nullptr && open->first_offset < producer->lost_end &&
-            (producer->has_later_records ||
+    size_t position = 0;
+    uint64_t id;
+    for (void *value; esk_u64_map_next(&partition->recovery->producers, &position, &id, &value);) {
+        const struct producer *producer = value;
+        const struct esk_participant *open =
+            esk_participants_find_open(&partition->producers.transactions.participants, id);
+        if (open != nullptr && open->first_offset < producer->lost_end &&
+            (producer->later_offset > 0 ||
              (open->is_rebuilt && !eski_keeps_all(partition->shard)))) {
             abort_up_to(partition, open, producer);
         }

@@ -165,11 +165,9 @@ uint64_t eski_rebuild_known_offset(const struct esk_partition *partition) {
     return end;
 }
 
-/* Returns an offset below which the snapshot needs no additions. A node with peers reads only its
- * last two segments, because the lost replica will almost always be replaced. */
+/* Returns an offset below which the snapshot needs no additions. */
 static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_t known_offset) {
     uint64_t start = ESK_MAX(known_offset, partition->recovery->snapshot_offset);
-    size_t count = partition->segment_count;
     if (partition->recovery->has_lost_snapshot) {
         return 0;
     }
@@ -179,10 +177,7 @@ static uint64_t choose_scan_start(const struct esk_partition *partition, uint64_
             ESK_CONTAINER(link, struct eski_producer_state, in_partition);
         start = ESK_MAX(start, state->applied.batches[0].base_offset);
     }
-    return partition->shard->options.salvage->accepts_loss || eski_keeps_all(partition->shard) ||
-                   count < 2
-               ? start
-               : ESK_MAX(start, partition->segments[count - 2]->base_offset);
+    return start;
 }
 
 /* A running node repairs a file's header by itself, and then serves the batches behind it. */

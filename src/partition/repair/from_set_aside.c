@@ -11,6 +11,7 @@
 #include "partition/repair/repair_private.h"
 
 #include "model/record_batch.h"
+#include "partition/holes.h"
 #include "partition/log/gaps.h"
 
 #include <stdlib.h>
@@ -38,8 +39,7 @@ static bool match_batches(void *context, struct esk_slice copy) {
         if (esk_batch_cursor_peek(&cursor, batch) != nullptr ||
             cursor.header.size_bytes > copy.size - at ||
             esk_batch_cursor_take(&cursor, batch) != nullptr ||
-            (attempt->fill.skips_transactions &&
-             (cursor.header.attributes & ESK_BATCH_TRANSACTIONAL) != 0)) {
+            esk_set_aside_skips(&attempt->fill, &cursor.header)) {
             break;
         }
         bool is_same = is_same_batch(local + at, batch, cursor.header.size_bytes);
@@ -72,6 +72,23 @@ static struct esk_segment_summary original_part(const struct esk_partition *part
         .base_offset = part.base_offset, .end_offset = part.end_offset, .bytes = part.bytes};
 }
 
+/* Returns the offsets from the segment's first guessed abort marker to its last. */
+static struct esk_offset_range find_guessed_markers(const struct esk_partition *partition,
+                                                    const struct eski_segment *segment) {
+    ESK_CLEANUP(esk_aborted_fini)
+    struct esk_aborted ahead =
+        esk_aborted_view(&partition->producers.transactions.aborted, segment->base_offset);
+    struct esk_offset_range found = {};
+    for (size_t i = 0; i < ahead.count && ahead.ranges[i].marker_offset < segment->end_offset;
+         i++) {
+        const uint64_t offset = ahead.ranges[i].marker_offset;
+        if (ahead.ranges[i].stable_offset == ESKI_STABLE_OFFSET_OF_GUESS) {
+            found = (struct esk_offset_range){found.end > 0 ? found.first : offset, offset + 1};
+        }
+    }
+    return found;
+}
+
 struct esk_set_aside_fill eski_set_aside_request(const struct esk_partition *partition,
                                                  size_t index) {
     const struct eski_segment *segment = partition->segments[index];
@@ -80,7 +97,8 @@ struct esk_set_aside_fill eski_set_aside_request(const struct esk_partition *par
         {original_part(partition, index > 0 ? index - 1 : SIZE_MAX),
          original_part(partition, index + 1)},
         esk_offset_set_count_in(&partition->producers.transactions.unread, segment->base_offset,
-                                segment->end_offset) > 0};
+                                segment->end_offset) > 0,
+        find_guessed_markers(partition, segment)};
 }
 
 void eski_mention_set_aside(struct eski_repair_attempt *attempt) {

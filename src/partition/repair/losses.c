@@ -65,6 +65,14 @@ static void on_scanned(struct eski_job *job) {
             eski_damage_fill(partition->shard, damage);
         }
     }
+    esk_offset_set_add_all(&search->unfillable, &search->lost);
+    for (size_t i = 0; i < scan->segments.size / sizeof(*segments); i++) {
+        const struct esk_set_aside_fill *fill = &segments[i].fill;
+        if (!fill->skips_transactions) {
+            esk_offset_set_remove(&search->unfillable, fill->segment.base_offset,
+                                  fill->segment.end_offset);
+        }
+    }
     esk_buffer_fini(&scan->segments);
     free(scan);
     search->done(search, err);

@@ -38,10 +38,12 @@ struct job {
 
 void esk_partition_loss_fini(struct esk_partition_loss *loss) {
     esk_offset_set_fini(&loss->damaged);
+    esk_offset_set_fini(&loss->unfillable);
     esk_buffer_fini(&loss->transactions);
     esk_buffer_fini(&loss->uploads);
     for (size_t i = 0; i < loss->placement.count; i++) {
         esk_offset_set_fini(&loss->set_aside[i].regained);
+        esk_offset_set_fini(&loss->intact[i]);
         free(loss->set_aside[i].folders);
     }
 }
@@ -119,14 +121,17 @@ static bool prepare_inspection(struct esk_rpc_round *round, size_t index, struct
 }
 
 /* Returns the number of damaged offsets. */
-static uint64_t add_damage(struct job *job, const struct eski_loss_rpc *found) {
+static uint64_t add_damage(struct job *job, const struct eski_loss_rpc *found,
+                           struct esk_offset_set *intact) {
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set damaged = {0};
     uint64_t offset = found->extent.start_offset;
     (void)esk_offset_set_decode(found->damaged, &damaged); /* The rest would count as intact. */
     for (size_t i = 0; i < damaged.count; offset = damaged.at[i++].end) {
-        esk_offset_set_add(&job->intact, offset, damaged.at[i].first);
+        esk_offset_set_add(intact, offset, damaged.at[i].first);
     }
-    esk_offset_set_add(&job->intact, offset, found->replica.end);
+    esk_offset_set_add(intact, offset, found->replica.end);
+    esk_offset_set_add_all(&job->intact, intact);
+    esk_offset_set_remove(intact, 0, found->extent.local_offset);
     esk_offset_set_add_all(&job->loss->damaged, &damaged);
     return esk_offset_set_count_in(&damaged, 0, UINT64_MAX);
 }
@@ -141,7 +146,8 @@ static void collect_inspection(struct esk_rpc_round *round, size_t index, struct
         job->silent_node = node;
     } else {
         struct esk_set_aside_copy *copy = &loss->set_aside[index];
-        found->replica.lacking = found->extent.local_offset + add_damage(job, found);
+        found->replica.lacking =
+            found->extent.local_offset + add_damage(job, found, &loss->intact[index]);
         job->ends[index] = found->replica.end;
         eski_replica_inventory_add(&job->inventory, node, found->replica);
         (void)esk_offset_set_decode(found->set_aside, &copy->regained); /* As in add_damage. */
@@ -152,6 +158,9 @@ static void collect_inspection(struct esk_rpc_round *round, size_t index, struct
     if (err == ESK_OK && job->inventory.best_node == node) {
         loss->term = found->term;
         loss->extent = found->extent;
+        loss->is_node_damaged = found->damaged.size > 0;
+        esk_offset_set_fini(&loss->unfillable);
+        (void)esk_offset_set_decode(found->unfillable, &loss->unfillable); /* As in add_damage. */
         loss->transactions.size = 0;
         esk_buffer_append(&loss->transactions, found->transactions,
                           found->transaction_count * sizeof(*found->transactions));

@@ -33,7 +33,10 @@ struct esk_partition_loss {
     uint64_t end_offset;           /* For an offset partition, a Raft index. */
     struct esk_buffer uploads;     /* The stored manifest, if a lost survivor may need it. */
     struct esk_offset_set damaged; /* No live node has these offsets intact. */
+    bool is_node_damaged;
+    struct esk_offset_set unfillable; /* That replica's damage which no second plan may fill. */
     /* For each replica of the placement: */
+    struct esk_offset_set intact[ESK_REPLICAS_MAX]; /* Its local offsets without known damage. */
     struct esk_set_aside_copy {
         struct esk_offset_set regained; /* The damage that only a node's lost/ can fill. */
         char *folders;                  /* Their pattern, or nullptr. */

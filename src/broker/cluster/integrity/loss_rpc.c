@@ -40,6 +40,7 @@ static void serde_loss(struct esk_serde *serde, struct esk_rpc *rpc) {
     ESK_SERDE(serde, call->extent.uploaded_end);
     esk_serde_bytes(serde, &call->damaged);
     esk_serde_bytes(serde, &call->set_aside);
+    esk_serde_bytes(serde, &call->unfillable);
     esk_serde_bytes(serde, &call->folders);
     ESK_SERDE_ARRAY(serde, call->transactions, call->transaction_count);
     for (size_t i = 0; i < call->transaction_count; i++) {
@@ -62,6 +63,7 @@ static void on_searched(struct esk_damage_search *search, enum esk_err err) {
     const bool is_filling = err == ESK_OK && search->fills && search->set_aside.count > 0;
     call->damaged = encode(call->rpc.arena, &search->lost);
     call->set_aside = encode(call->rpc.arena, &search->set_aside);
+    call->unfillable = encode(call->rpc.arena, &search->unfillable);
     if (search->folders != nullptr) {
         call->folders = esk_arena_copy(call->rpc.arena, esk_slice_text(search->folders));
         free(search->folders);

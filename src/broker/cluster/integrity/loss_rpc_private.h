@@ -17,8 +17,8 @@ struct eski_loss_rpc {
     struct eski_inventoried_replica replica;
     uint64_t term;
     struct esk_replica_extent extent;
-    /* As in struct esk_damage_search. The first two are each an encoded struct esk_offset_set. */
-    struct esk_slice damaged, set_aside, folders;
+    /* As in struct esk_damage_search. The first three are each an encoded struct esk_offset_set. */
+    struct esk_slice damaged, set_aside, unfillable, folders;
     struct esk_plan_transaction *transactions;
     size_t transaction_count;
     struct esk_arena arena; /* The caller's, in a round. */

@@ -243,9 +243,9 @@ static int compare_producers_and_markers(const void *a, const void *b) {
            (left->marker_offset < right->marker_offset);
 }
 
-/* After a lost marker, a producer's ranges may overlap (partition/recovery/lost_markers.c). A
- * consumer stops dropping records at the first marker, so each range must begin after the last. */
-static void separate_ranges(struct esk_aborted_range *ranges, size_t count) {
+/* After a recovery, a producer may have overlapping ranges from its snapshot and from its segments.
+ * A consumer needs one range for each marker, which begins after the last. Returns their number. */
+static size_t separate_ranges(struct esk_aborted_range *ranges, size_t count) {
     qsort(ranges, count, sizeof(*ranges), compare_producers_and_markers);
     for (size_t i = count - 1; i > 0; i--) {
         struct esk_aborted_range *earlier = &ranges[i - 1], *later = &ranges[i];
@@ -253,15 +253,16 @@ static void separate_ranges(struct esk_aborted_range *ranges, size_t count) {
             later->first_offset <= earlier->marker_offset) {
             earlier->first_offset = ESK_MIN(earlier->first_offset, later->first_offset);
             later->first_offset = earlier->marker_offset + 1;
+            *later = later->first_offset > later->marker_offset ? ranges[--count] : *later;
         }
     }
+    return count;
 }
 
 static void list_aborted(struct esk_kafka_call *call, const struct esk_fetch_item *item,
                          struct esk_kafka_fetch_response_partition_data *data) {
     struct esk_aborted_range *ranges = (void *)item->aborted.data;
-    size_t count = item->aborted.size / sizeof(*ranges);
-    separate_ranges(ranges, count);
+    const size_t count = separate_ranges(ranges, item->aborted.size / sizeof(*ranges));
     struct esk_kafka_fetch_response_aborted_transaction *listed;
     data->aborted_transactions.items = ESK_KAFKA_NEW(call, listed, count);
     data->aborted_transactions.count = (int32_t)count;
