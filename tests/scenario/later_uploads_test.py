@@ -155,3 +155,13 @@ def test_a_backup_without_uploads_starts_without_the_store(
         assert numbers(heir) == [*range(4)]
         assert "403" in heir.wait_for_event("tier-ahead", 20, partition=1)["detail"]
         heir.stop()
+
+
+def test_a_restored_broker_does_not_give_up_the_later_uploads_without_the_store(site: Site) -> None:
+    site.broker.esk("backup", site.backup)
+    site.upload(0, 12)
+    site.broker.stop()
+    folder = recover(site.make_broker, "--restore", site.backup)
+    forgetful = site.make_broker(*SMALL, data_dir=folder, start=False).start(ready=False)
+    assert forgetful.wait_exit() == 1 and "Give the old cluster's --tier" in forgetful.log_text()
+    assert numbers(site.make_broker(*site.options, data_dir=folder)) == [*range(8)]

@@ -370,11 +370,16 @@ static enum esk_err read_manifest(const struct eski_reconciliation *work, struct
     const struct eski_reconciled_log *row = download->row;
     const bool has_plan = work->broker->options.plan != nullptr;
     if (work->tier == nullptr) {
-        return has_uploads(work, row) && (is_lost(work, row) || has_plan)
+        const bool needs_store = has_uploads(work, row) && (is_lost(work, row) || has_plan);
+        const bool may_have_later =
+            work->takes_later_uploads && (has_uploads(work, row) || row->topic->config.tiered);
+        return needs_store || may_have_later
                    ? esk_fail(error, ESK_ERR_CONFLICT,
                               "its records may be in tiered storage. Give the old cluster's "
-                              "--tier. To give them up, run esker recover with an empty directory "
-                              "as --tier")
+                              "--tier. To give them up, %s",
+                              needs_store ? "run esker recover with an empty directory as --tier"
+                              : has_plan  ? "add --without-uploads"
+                                          : "restore again with --without-uploads")
                    : ESK_OK;
     }
     if (download->work != nullptr) {
