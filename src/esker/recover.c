@@ -79,7 +79,8 @@ enum esk_err esk_recover_run(const struct esk_options *given,
     }
     return !is_applied && request.accepted_id != nullptr
                ? esk_fail(error, ESK_ERR_CONFLICT,
-                          "--apply %.40s is not the id of the present plan; read that plan first",
+                          "--apply %.40s is not the id of the present plan; check the sources and "
+                          "options, or read that plan",
                           request.accepted_id)
                : ESK_OK;
 }

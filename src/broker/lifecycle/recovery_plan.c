@@ -94,11 +94,15 @@ void eski_plan_cluster(const struct eski_reconciliation *work) {
             plan, "The catalogue is lost, so every topic, key, ACL and schema will be gone, and "
                   "the topics' files go to lost/. To bring them back, name a backup as a "
                   "source, or give the --tier that the broker has used.");
+    } else if (work->log_count == 0 && broker->options.tier != nullptr) {
+        esk_plan_note(plan, "This cluster has no topics. To restore another one from tiered "
+                            "storage, use an empty directory.");
     }
     if (broker->is_refounding) {
         esk_plan_note(plan,
-                      "This directory becomes the first node of a new cluster. Keys that were "
-                      "revoked after the sources' last changes are valid again.");
+                      "This directory begins a new cluster, which other nodes join with empty "
+                      "directories. Keys that were revoked after the sources' last changes are "
+                      "valid again.");
     }
     if (catalogue->nodes.count > 1 && !broker->options.is_restored) {
         esk_plan_note(plan,

@@ -46,8 +46,9 @@ enum esk_err eski_declarations_check_finished(const struct eski_declarations *de
     }
     const char *id = declarations->texts[0] + strlen(ESKI_RECOVERY_PREFIX);
     return esk_fail(error, ESK_ERR_CONFLICT,
-                    "%s has an unfinished recovery; repeat esker recover with --apply %.*s", folder,
-                    (int)strcspn(id, ":"), id);
+                    "%s has an unfinished recovery; repeat esker recover with the same sources and "
+                    "--apply %.*s",
+                    folder, (int)strcspn(id, ":"), id);
 }
 
 void eski_declarations_add(struct eski_declarations *declarations, const char *text) {

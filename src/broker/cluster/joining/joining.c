@@ -59,7 +59,8 @@ static enum esk_err adopt_response(struct joining *joining,
         return esk_fail(error, ESK_ERR_CONFLICT,
                         "that node is a member of a cluster, but %.200s has a single broker's data "
                         "(as it does after a restore), and only an empty data directory can join. "
-                        "Empty this directory, or stop the other nodes and empty theirs",
+                        "Keep the old directories, and give an empty one to this node, or to all "
+                        "other nodes",
                         broker->data_folder);
     }
     if (response->err != ESK_OK) {
