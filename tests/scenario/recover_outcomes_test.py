@@ -79,6 +79,23 @@ def test_an_abort_outlives_damage_and_a_lost_snapshot(
     expect(broker.start(), ["committed"])
 
 
+def test_a_plan_lists_each_transaction_that_two_holes_leave_undecided(broker: Broker) -> None:
+    broker.client().create_topic("t")
+    producer = Producer(broker.kafka(), protocol=1)
+    for values in ["first"], ["second", "spoiled", "rest"]:
+        for value in values:
+            until(lambda value=value: producer.send("t", value) == Errors.NONE)
+        assert producer.end(value == "rest") == Errors.NONE
+    broker.client().produce("t", "last")
+    expect(broker, ["second", "spoiled", "rest", "last"])
+    stop(broker, "last")
+    flip_at(broker, ABORT_KEY)
+    flip_at(broker, b"spoiled")
+    flip_snapshot(folder_of(broker))
+    [row] = [row for row in broker.recover()["partitions"] if row["topic"] == "t"]
+    assert [each["first_offset"] for each in row["undecided_transactions"]] == [0, 2]
+
+
 def test_a_supplied_marker_does_not_end_the_next_aborted_transaction(broker: Broker) -> None:
     broker.client().create_topic("t")
     producer = Producer(broker.kafka(), protocol=1)

@@ -16,11 +16,16 @@
 
 #include <stdlib.h>
 
+/* Records of a producer, and the lost offsets after them, which may have had their marker. */
+struct stretch {
+    uint64_t first_offset;
+    uint64_t lost_start, lost_end;
+};
+
 struct producer {
-    uint64_t marker_serial; /* That of its last ended transaction; 0 if it is unknown. */
-    uint64_t lost_start;
-    uint64_t lost_end; /* The end of the last lost offsets in its open transaction; 0 if none. */
-    uint64_t later_offset; /* Of its first batch after them whose serial is unknown; 0 if none. */
+    uint64_t marker_serial;      /* That of its last ended transaction; 0 if it is unknown. */
+    struct esk_buffer stretches; /* Those of its open transaction. */
+    uint64_t later_offset;       /* Of its first batch after them; 0 if there is none. */
 };
 
 static struct producer *obtain(struct esk_partition *partition, uint64_t producer_id) {
@@ -36,26 +41,33 @@ static bool has_serial(const struct esk_participant *open) {
     return !open->is_rebuilt && open->serial > ESK_REBUILT_SERIAL;
 }
 
-/* The later records, if there are any, become a transaction of their own. */
-static void abort_up_to(struct esk_partition *partition, const struct esk_participant *open,
-                        const struct producer *producer) {
+static void abort_stretch(struct esk_aborted *aborted, uint64_t producer_id,
+                          const struct stretch *stretch) {
     /* The transactions share a marker's offset only if too few offsets are lost. */
-    uint64_t offset = producer->lost_end - 1;
-    while (
-        offset > ESK_MAX(producer->lost_start, open->first_offset + 1) &&
-        esk_aborted_has_marker_in(&partition->producers.transactions.aborted, offset, offset + 1)) {
+    uint64_t offset = stretch->lost_end - 1;
+    while (offset > ESK_MAX(stretch->lost_start, stretch->first_offset + 1) &&
+           esk_aborted_has_marker_in(aborted, offset, offset + 1)) {
         offset--;
     }
-    const struct esk_aborted_range range = {open->producer_id, open->first_offset, offset,
-                                            ESKI_STABLE_OFFSET_OF_GUESS};
-    esk_aborted_add(&partition->producers.transactions.aborted, &range);
+    esk_aborted_add(aborted, &(struct esk_aborted_range){producer_id, stretch->first_offset, offset,
+                                                         ESKI_STABLE_OFFSET_OF_GUESS});
+}
+
+/* The later records, if there are any, become a transaction of their own. */
+static void abort_stretches(struct esk_partition *partition, uint64_t producer_id,
+                            const struct producer *producer) {
+    struct eski_transactions *transactions = &partition->producers.transactions;
+    const struct stretch *stretches = (const void *)producer->stretches.data;
+    for (size_t i = 0; i < producer->stretches.size / sizeof(*stretches); i++) {
+        abort_stretch(&transactions->aborted, producer_id, &stretches[i]);
+    }
     eski_producers_count_aborted(&partition->producers);
     partition->recovery->has_rebuilt_state = true;
-    struct esk_participants *participants = &partition->producers.transactions.participants;
     if (producer->later_offset > 0) {
-        esk_participants_begin_later(participants, range.producer_id, producer->later_offset);
+        esk_participants_begin_later(&transactions->participants, producer_id,
+                                     producer->later_offset);
     } else {
-        esk_participants_remove(participants, range.producer_id);
+        esk_participants_remove(&transactions->participants, producer_id);
     }
 }
 
@@ -68,11 +80,15 @@ void eski_markers_note_loss(struct esk_partition *partition, uint64_t start_offs
         partition->recovery->has_rebuilt_state = true;
     }
     ESK_PARTICIPANTS_EACH(open, &partition->producers.transactions.participants.open) {
-        const struct esk_plan_transaction noted = {open->producer_id, open->first_offset};
         struct producer *producer = obtain(partition, open->producer_id);
-        esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
-        producer->lost_start = start_offset;
-        producer->lost_end = end_offset;
+        const struct stretch stretch = {producer->stretches.size > 0 ? producer->later_offset
+                                                                     : open->first_offset,
+                                        start_offset, end_offset};
+        if (producer->stretches.size == 0 || producer->later_offset > 0) {
+            const struct esk_plan_transaction noted = {open->producer_id, stretch.first_offset};
+            esk_buffer_append(&partition->recovery->undecided, &noted, sizeof(noted));
+            esk_buffer_append(&producer->stretches, &stretch, sizeof(stretch));
+        }
         producer->later_offset = 0;
     }
 }
@@ -85,20 +101,21 @@ void eski_markers_precede(struct esk_partition *partition, const struct esk_batc
     const struct esk_participant *row =
         esk_u64_map_get(&participants->by_id, (uint64_t)header->producer_id);
     if (row == nullptr || !row->is_open) {
-        *producer = (struct producer){.marker_serial = row != nullptr ? row->serial : 0};
+        producer->marker_serial = row != nullptr ? row->serial : 0;
+        producer->stretches.size = 0;
         return;
     }
     if (!is_marker && serial <= ESK_REBUILT_SERIAL) {
         producer->later_offset = producer->later_offset ?: (uint64_t)header->base_offset;
         return;
     }
-    if (row->first_offset < producer->lost_end) {
+    if (producer->stretches.size > 0) {
         const uint64_t own = has_serial(row) ? row->serial : producer->marker_serial + 1;
         if (((own ^ serial) & INT32_MAX) != 0) { /* A marker's batch has only these bits. */
-            abort_up_to(partition, row, producer);
+            abort_stretches(partition, row->producer_id, producer);
         }
     }
-    producer->lost_end = 0;
+    producer->stretches.size = 0;
 }
 
 /* A reconciliation decides the other open transactions. In a running cluster, any marker would end
@@ -110,10 +127,10 @@ void eski_markers_settle(struct esk_partition *partition) {
         const struct producer *producer = value;
         const struct esk_participant *open =
             esk_participants_find_open(&partition->producers.transactions.participants, id);
-        if (open != nullptr && open->first_offset < producer->lost_end &&
+        if (open != nullptr && producer->stretches.size > 0 &&
             (producer->later_offset > 0 ||
              (open->is_rebuilt && !eski_keeps_all(partition->shard)))) {
-            abort_up_to(partition, open, producer);
+            abort_stretches(partition, id, producer);
         }
     }
     eski_markers_forget(partition->recovery);
@@ -122,6 +139,7 @@ void eski_markers_settle(struct esk_partition *partition) {
 void eski_markers_forget(struct eski_partition_recovery *recovery) {
     size_t position = 0;
     for (void *value; esk_u64_map_next(&recovery->producers, &position, nullptr, &value);) {
+        esk_buffer_fini(&((struct producer *)value)->stretches);
         free(value);
     }
     esk_u64_map_fini(&recovery->producers);
