@@ -100,8 +100,8 @@ def test_the_nodes_open_their_folders_and_clients_go_on(content, empty_cluster, 
 
 def test_the_backup_restores(content, make_broker, data_root):
     restored = data_root / "restored"
-    subprocess.run([esker_binary(), "--restore", data_root / "backup", "--data-dir", restored],
-                   check=True, timeout=TIMEOUT_S)
+    subprocess.run([esker_binary(), "--restore", data_root / "backup", "--data-dir", restored,
+                    "--without-uploads"], check=True, timeout=TIMEOUT_S)
     client = make_broker(*OPTIONS, data_dir=restored).client()
     # A restored log may continue after a gap, so only its records are compared.
     assert_same_answers(client, {
