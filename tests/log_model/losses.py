@@ -39,6 +39,7 @@ class Plan:
     """The rows of a printed plan."""
     partitions: list[dict[str, Any]] = dataclasses.field(default_factory=list)
     is_online: bool = False
+    awaits_repair: bool = False  # It lists damage that a later repair may fill from lost/.
 
     def listed(self, log: Log, kind: str) -> list[dict[str, Any]]:
         return [item for row in self.partitions for item in row[kind]
@@ -177,6 +178,7 @@ def accept_plan(run: CopiesRun, accepted: Plan, *words: str) -> bool:
     run.note(f"the accepted plan is {plan}")
     accepted.partitions += plan["partitions"]
     accepted.is_online = True
+    accepted.awaits_repair |= all(text in plan["text"] for text in ("a second plan", "may be in"))
     run.paths["accepted_plans"] += 1
     return True
 
@@ -228,7 +230,8 @@ def adopt_outcome(run: CopiesRun, plan: Plan, intact: Intact) -> None:
         wasted = sorted(gone & intact[log])
         assert not wasted, f"{log} has lost the intact offsets {wasted[:10]}"
         readable = sorted(offset for offset in offsets if plan.loses(log, offset))
-        assert not readable, f"{log} has offsets that the plan lists as lost: {readable[:10]}"
+        assert not readable or plan.awaits_repair, (
+            f"{log} has offsets that the plan lists as lost: {readable[:10]}")
         for part in log.transactions:
             if plan.decides(log, part):
                 part.commits = any(record.offset in visible for record in log.records
