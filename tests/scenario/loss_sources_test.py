@@ -306,3 +306,23 @@ def test_a_plan_replaces_no_replica_whose_records_would_not_return(make_cluster,
     cluster[1].stop()
     lost = until(lambda: (read_plan(cluster[2], "t") or {}).get("partitions"))[0]["lost"]
     assert any(each["start_offset"] <= 5 < (each["end_offset"] or 16) for each in lost)
+    for node in running:
+        node.kill9()
+    plan = cluster[2].recover(cluster[1].data_dir, cluster[3].data_dir)
+    [row] = [row for row in plan["partitions"] if row["topic"] == "t"]
+    assert ranges(row, "kept") == [(0, 14 if harm is lose_folder else 16)]
+
+
+@pytest.mark.slow
+def test_a_recovery_joins_started_replicas_that_each_lack_another_segment(make_cluster):
+    cluster = write_three_segments(make_cluster)
+    write(cluster[1], 14, 19)
+    stop_without_replay(cluster, record(18))
+    for node, offset in zip(cluster, (0, 5, 10), strict=True):
+        for path in folder_of(node).glob(f"{offset:020}.*"):
+            path.unlink()
+    start_all(cluster)
+    for node in cluster:
+        node.kill9()
+    cluster[1].recover(cluster[2].data_dir, cluster[3].data_dir)
+    assert cluster[1].start().client().values("t") == records(0, 19)

@@ -41,7 +41,7 @@ static bool describe_next(struct esk_partition *partition, uint64_t end_offset,
     }
     *summary = (struct esk_segment_summary){.base_offset = last->end_offset,
                                             .end_offset = end_offset,
-                                            .bytes = 2 * ESK_BATCH_HEADER_BYTES, /* Unlike a gap. */
+                                            .bytes = ESK_PLACEHOLDER_BYTES,
                                             .timestamp_ms = last->timestamp_ms,
                                             .horizon_ms = ESK_HORIZON_NONE,
                                             .revision = 1};

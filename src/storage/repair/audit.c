@@ -343,6 +343,15 @@ static void encode_header(uint8_t *bytes, uint64_t group_id, const struct esk_ru
                                       });
 }
 
+enum esk_err esk_run_files_remove(const struct esk_storage *storage, uint64_t group_id,
+                                  const struct esk_run *run, struct esk_error *error) {
+    ESK_CLEANUP_FREE char *index =
+        eski_file_path(storage, group_id, run->segment_offset, ESKI_INDEX_SUFFIX);
+    ESK_CLEANUP_FREE char *path = esk_run_path(storage, group_id, run);
+    const enum esk_err err = eski_storage_path_remove(storage->platform, path, error);
+    return err ? err : eski_storage_path_remove(storage->platform, index, error);
+}
+
 enum esk_err esk_run_file_mend(const struct esk_storage *storage, uint64_t group_id,
                                const struct esk_run *run, struct esk_file **file,
                                struct esk_error *error) {

@@ -35,6 +35,14 @@ static inline bool esk_run_is_damage(const struct esk_run *run) {
     return run->kind == ESK_RUN_HOLE || run->kind == ESK_RUN_COMPACTED_DAMAGED;
 }
 
+/* A lost replica's start writes a compacted segment of so many zeros in place of missing ones. */
+#define ESK_PLACEHOLDER_BYTES (2 * ESK_BATCH_HEADER_BYTES) /* Unlike a gap, which has one batch.   \
+                                                            */
+static inline bool esk_run_is_placeholder(const struct esk_run *run) {
+    return run->kind == ESK_RUN_COMPACTED_DAMAGED && run->revision == 1 &&
+           run->bytes == ESK_PLACEHOLDER_BYTES;
+}
+
 /* Returns whether two runs with epochs cannot be in one log, along which epochs never fall. */
 static inline bool esk_runs_conflict(const struct esk_run *one, const struct esk_run *other) {
     return (one->epoch > other->epoch && one->start_offset < other->end_offset) ||
@@ -74,6 +82,9 @@ enum esk_err esk_sealed_segments_audit(const struct esk_segment_audit *audit, ui
 
 /* Returns the path of the run's segment file, which the caller frees. */
 char *esk_run_path(const struct esk_storage *storage, uint64_t group_id, const struct esk_run *run);
+/* Removes the run's segment and its index, if they exist. */
+enum esk_err esk_run_files_remove(const struct esk_storage *storage, uint64_t group_id,
+                                  const struct esk_run *run, struct esk_error *error);
 /* Opens the run's segment file for writing. If necessary, creates the file, gives it a valid
  * header, and extends it with zeros to the run's end. A file with the header of another segment is
  * first renamed to NAME.foreign. Nothing is synced. */

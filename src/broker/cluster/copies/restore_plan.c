@@ -169,6 +169,23 @@ static bool find_piece(const struct eski_restore_plan *plan, const struct esk_ru
     return is_found;
 }
 
+/* Finds a run that continues the missing segments `wanted`. The collector copies its whole file. */
+static bool find_segment(const struct eski_restore_plan *plan, const struct esk_run *wanted,
+                         uint32_t sources, struct eski_piece *piece) {
+    for (size_t i = 0; i < ESKI_PLAN_REPLICAS_MAX; i++) {
+        const struct esk_replica_audit *audit = plan->replicas[i].audit;
+        for (size_t r = 0; audit != nullptr && (sources >> i & 1) && r < audit->run_count; r++) {
+            piece->part = audit->runs[r];
+            if (piece->part.kind == ESK_RUN_SEGMENT &&
+                piece->part.start_offset == wanted->start_offset &&
+                piece->part.end_offset <= wanted->end_offset) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void hold(struct eski_restore_plan *plan, struct span span, uint64_t from) {
     span.start_offset = ESK_MAX(span.start_offset, from);
     if (span.start_offset < span.end_offset) {
@@ -202,6 +219,10 @@ void eski_restore_plan_build(struct eski_restore_plan *plan, size_t base, uint32
             hold(plan, span_of(&run), ESK_MAX(audit->log_start, audit->written_end));
         } else if (!esk_run_is_damage(&run)) {
             hold(plan, span_of(&run), audit->log_start);
+        }
+        while (esk_run_is_placeholder(&run) && find_segment(plan, &run, fillers, &piece)) {
+            hold(plan, span_of(&piece.part), audit->log_start);
+            run.start_offset = piece.part.end_offset;
         }
         while (run.kind == ESK_RUN_HOLE && run.end_offset < superseded_offset &&
                find_piece(plan, &run, fillers, &piece)) {

@@ -182,8 +182,16 @@ static enum esk_err patch_copy(struct eski_collector *collector, struct eski_cho
     const struct esk_replica_audit *copy = choice->audits[ESKI_COPY];
     struct eski_restore_plan plan;
     ESK_CLEANUP(esk_offset_set_fini) struct esk_offset_set present = {0};
+    const struct esk_storage storage = storage_of(collector, choice, ESKI_COPY);
+    bool lacks_segments = !copy->is_loadable;
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < copy->run_count && err == ESK_OK; i++) {
+        if (esk_run_is_placeholder(&copy->runs[i])) {
+            lacks_segments = choice->is_patched = true;
+            err =
+                esk_run_files_remove(&storage, choice->group_id, &copy->runs[i], collector->error);
+            continue;
+        }
         esk_offset_set_add(&present, copy->runs[i].start_offset, copy->runs[i].end_offset);
         if (esk_run_is_damage(&copy->runs[i])) {
             err = patch_file(collector, choice, &copy->runs[i], nullptr);
@@ -195,7 +203,7 @@ static enum esk_err patch_copy(struct eski_collector *collector, struct eski_cho
     for (size_t i = 0; i < plan.pieces.size / sizeof(*pieces) && err == ESK_OK; i++) {
         err = patch_file(collector, choice, &pieces[i].part, &pieces[i]);
     }
-    for (size_t i = 0; i < collector->source_count && err == ESK_OK && !copy->is_loadable; i++) {
+    for (size_t i = 0; i < collector->source_count && err == ESK_OK && lacks_segments; i++) {
         if (choice->audits[i] != nullptr && !plan.replicas[i].is_given_up) {
             err = fetch_missing(collector, choice, &plan, i, &present);
         }
