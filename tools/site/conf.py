@@ -34,7 +34,8 @@ html_css_files = ["manual.css"]
 html_copy_source = html_show_copyright = html_use_index = False
 
 
-class SearchWithOptions(SearchEnglish):  # type: ignore[misc]  # mypy does not see Sphinx.
+# mypy sees Sphinx only after a build of the site.
+class SearchWithOptions(SearchEnglish):  # type: ignore[misc, unused-ignore]
     """Treats a name such as --flush-delay as one word too, in the index and in a query."""
 
     js_splitter_code = r"""
