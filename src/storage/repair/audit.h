@@ -35,9 +35,9 @@ static inline bool esk_run_is_damage(const struct esk_run *run) {
     return run->kind == ESK_RUN_HOLE || run->kind == ESK_RUN_COMPACTED_DAMAGED;
 }
 
-/* A lost replica's start writes a compacted segment of so many zeros in place of missing ones. */
-#define ESK_PLACEHOLDER_BYTES (2 * ESK_BATCH_HEADER_BYTES) /* Unlike a gap, which has one batch.   \
-                                                            */
+/* A lost replica's start writes a compacted segment of so many zeros in place of missing ones. A
+ * gap has only one batch's header. */
+#define ESK_PLACEHOLDER_BYTES (2 * ESK_BATCH_HEADER_BYTES)
 static inline bool esk_run_is_placeholder(const struct esk_run *run) {
     return run->kind == ESK_RUN_COMPACTED_DAMAGED && run->revision == 1 &&
            run->bytes == ESK_PLACEHOLDER_BYTES;
