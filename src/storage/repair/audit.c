@@ -343,12 +343,25 @@ static void encode_header(uint8_t *bytes, uint64_t group_id, const struct esk_ru
                                       });
 }
 
-enum esk_err esk_run_files_remove(const struct esk_storage *storage, uint64_t group_id,
-                                  const struct esk_run *run, struct esk_error *error) {
+enum esk_err esk_placeholder_remove(const struct esk_storage *storage, uint64_t group_id,
+                                    const struct esk_run *run, bool *is_removed,
+                                    struct esk_error *error) {
     ESK_CLEANUP_FREE char *index =
         eski_file_path(storage, group_id, run->segment_offset, ESKI_INDEX_SUFFIX);
     ESK_CLEANUP_FREE char *path = esk_run_path(storage, group_id, run);
-    const enum esk_err err = eski_storage_path_remove(storage->platform, path, error);
+    uint8_t bytes[ESK_PLACEHOLDER_BYTES] = {}, zeros[ESK_PLACEHOLDER_BYTES] = {};
+    struct esk_file *file = nullptr;
+    enum esk_err err = esk_file_open(storage->platform, path, ESK_FILE_READ, &file, nullptr);
+    err =
+        err ? err
+            : esk_file_read_exactly(file, bytes, sizeof(bytes), ESK_SEGMENT_HEADER_BYTES, nullptr);
+    esk_file_close(file);
+    *is_removed =
+        (err == ESK_OK || err == ESK_ERR_NOT_FOUND) && memcmp(bytes, zeros, sizeof(bytes)) == 0;
+    if (!*is_removed) {
+        return ESK_OK;
+    }
+    err = eski_storage_path_remove(storage->platform, path, error);
     return err ? err : eski_storage_path_remove(storage->platform, index, error);
 }
 

@@ -82,9 +82,10 @@ enum esk_err esk_sealed_segments_audit(const struct esk_segment_audit *audit, ui
 
 /* Returns the path of the run's segment file, which the caller frees. */
 char *esk_run_path(const struct esk_storage *storage, uint64_t group_id, const struct esk_run *run);
-/* Removes the run's segment and its index, if they exist. */
-enum esk_err esk_run_files_remove(const struct esk_storage *storage, uint64_t group_id,
-                                  const struct esk_run *run, struct esk_error *error);
+/* Removes a placeholder with its index. A compacted segment of the same size stays. */
+enum esk_err esk_placeholder_remove(const struct esk_storage *storage, uint64_t group_id,
+                                    const struct esk_run *run, bool *is_removed,
+                                    struct esk_error *error);
 /* Opens the run's segment file for writing. If necessary, creates the file, gives it a valid
  * header, and extends it with zeros to the run's end. A file with the header of another segment is
  * first renamed to NAME.foreign. Nothing is synced. */

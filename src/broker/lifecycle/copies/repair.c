@@ -186,10 +186,13 @@ static enum esk_err patch_copy(struct eski_collector *collector, struct eski_cho
     bool lacks_segments = !copy->is_loadable;
     enum esk_err err = ESK_OK;
     for (size_t i = 0; i < copy->run_count && err == ESK_OK; i++) {
+        bool is_removed = false;
         if (esk_run_is_placeholder(&copy->runs[i])) {
+            err = esk_placeholder_remove(&storage, choice->group_id, &copy->runs[i], &is_removed,
+                                         collector->error);
+        }
+        if (is_removed) {
             lacks_segments = choice->is_patched = true;
-            err =
-                esk_run_files_remove(&storage, choice->group_id, &copy->runs[i], collector->error);
             continue;
         }
         esk_offset_set_add(&present, copy->runs[i].start_offset, copy->runs[i].end_offset);
