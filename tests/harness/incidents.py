@@ -75,7 +75,7 @@ def two_dead_nodes(fixture: Fixture) -> Incident:
     return Incident(cluster[1], f"{N3} and {N2} have not answered for {TIME}",
                     r"All 4 topics refuse writes\. Groups cannot commit",
                     "Start either node; if they are lost, see docs/guides/recovery.md[^`]*"
-                    "`esker recover` shows",
+                    "`?esker recover`? shows",
                     repair, writer(cluster[1]))
 
 
