@@ -180,7 +180,7 @@ class Bucket(http.server.ThreadingHTTPServer):
 
     def listing(self, query):
         prefix = query["prefix"].removeprefix(self.PREFIX)
-        names = [name for name in self.names("") if name.startswith(prefix)]
+        names = [name for name in self.names(prefix) if name.startswith(prefix)]
         rows = [f"<Contents><Key>{self.PREFIX}{name}</Key></Contents>" for name in names]
         if "delimiter" in query:
             rows = [f"<CommonPrefixes><Prefix>{self.PREFIX}{first}/</Prefix></CommonPrefixes>"
