@@ -38,13 +38,14 @@ class SmallDisk:
             os.posix_fallocate(file.fileno(), file.tell(), size)
 
     def leave(self, size: int) -> None:
-        """Takes all but that many bytes. A broker may take some of them first."""
-        try:
-            self.take(shutil.disk_usage(self.folder).free - size)
-        except OSError as error:
-            if error.errno != errno.ENOSPC:
-                raise
-            self.leave(size)
+        """Takes all but that many bytes. A large allocation is slow, and a broker may write
+        meanwhile, so the steps become smaller towards the end."""
+        while (excess := shutil.disk_usage(self.folder).free - size) > 0:
+            try:
+                self.take(excess if excess <= MIB else excess // 2)
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
 
     def give_back(self) -> None:
         (self.folder / "taken").unlink()
