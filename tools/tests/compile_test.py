@@ -16,10 +16,14 @@ def test_warnings_stop_only_the_builds_of_developers(tmp_path):
     for entry in ROOT.iterdir():
         if entry.name != "build":
             (root / entry.name).symlink_to(entry)
+    # A build folder is kept only if it was configured with its own tree's Python.
+    (root / "build").mkdir()
+    (root / "build/python").symlink_to(ROOT / "build/python")
+    path = f"{root}/build/python/bin:{os.environ['PATH']}"
 
     def is_strict(preset, werror):
         subprocess.run(["sh", root / "tools/compile.sh", preset, "esk_commit"], check=True,
-                       env=os.environ | {"ESKER_WERROR": werror})
+                       env=os.environ | {"ESKER_WERROR": werror, "PATH": path})
         return " -Werror " in (root / "build" / preset / "compile_commands.json").read_text()
 
     assert [is_strict("release", werror) for werror in ("", "1", "")] == [False, True, True]
