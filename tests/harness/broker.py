@@ -131,18 +131,19 @@ class Broker:
             return {}
         return {"ESKER_JOIN": values.get("--cluster-advertise", values["--cluster-bind"])}
 
-    def plan(self, *words):
+    def plan(self, *words, timeout_s=TIMEOUT_S):
         """Runs `esker recover` with the broker's options, and returns its plan."""
         with tempfile.TemporaryFile() as output:
             self.start("recover", "--json", *map(str, words), ready=False, stdout=output)
-            assert self.wait_exit() == 0, self.log_text()
+            assert self.wait_exit(timeout_s) == 0, self.log_text()
             output.seek(0)
             return json.load(output)
 
-    def recover(self, *words):
+    def recover(self, *words, timeout_s=TIMEOUT_S):
         """Applies the plan of `esker recover`, and returns it."""
-        plan = self.plan(*words)
-        assert self.plan(*words, "--apply", plan["id"]) == {**plan, "applied": True}
+        plan = self.plan(*words, timeout_s=timeout_s)
+        applied = self.plan(*words, "--apply", plan["id"], timeout_s=timeout_s)
+        assert applied == {**plan, "applied": True}
         return plan
 
     def start_recovered(self, *words):

@@ -93,7 +93,8 @@ def fail_some(bucket, share):
 def test_one_run_restores_everything_while_requests_fail(start, new, bucket, partitions, share):
     lose_cluster(start, bucket, partitions)
     failed = fail_some(bucket, share)
-    assert recovery.kept(new.recover()) == {("t", n): [(0, 1)] for n in range(partitions)}
+    plan = new.recover(timeout_s=300)  # The bucket's Python answers four requests a partition.
+    assert recovery.kept(plan) == {("t", n): [(0, 1)] for n in range(partitions)}
     assert len(failed) >= 9 and set(failed) == {"GET"}
     client = new.start().client()
     for n in range(0, partitions, 1 + partitions // 50):
