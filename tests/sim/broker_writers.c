@@ -58,7 +58,11 @@ static void refused(struct produce *own, enum esk_err err) {
     bool by_sequence = refused_by_sequence(err);
     sim_trace(&broker_sim->run->world, "refused", own->produce.error.text, err, own->client->id);
     bool forgotten = !own->writer && err == ESK_ERR_UNAVAILABLE;
-    if (!by_sequence && !forgotten && !broker_sim_tolerates(broker_sim, err, own->topic)) {
+    /* A retry cannot be compared with originals that the disk fails to return. */
+    bool is_uncompared =
+        err == ESK_ERR_OUTCOME_UNKNOWN && broker_sim_tolerates(broker_sim, ESK_ERR_IO, nullptr);
+    if (!by_sequence && !forgotten && !is_uncompared &&
+        !broker_sim_tolerates(broker_sim, err, own->topic)) {
         sim_run_fail(broker_sim->run, "writer %s, %s: error %d: %s", own->name, own->topic->name,
                      (int)err, own->produce.error.text);
     }
