@@ -15,6 +15,8 @@
 #define META_MAGIC 0x45534b4du /* "ESKM" */
 #define META_VERSION 2u
 #define META_BYTES_MAX 60
+/* No layout has the number 0, so this folder in `journal` never has anything to keep. */
+#define SCRATCH "0-0"
 
 enum esk_err eski_layout_lock(struct esk_platform *platform, const char *folder,
                               struct esk_file **lock, struct esk_error *error) {
@@ -139,7 +141,7 @@ char *eski_layout_journal(const char *folder, uint64_t layout, uint32_t shard) {
 
 enum esk_err eski_layout_hold_space(struct esk_platform *platform, const char *folder,
                                     uint64_t bytes, struct esk_error *error) {
-    char *holder = eski_layout_journal(folder, 0, 0); /* No layout has the number 0. */
+    char *holder = esk_text_format("%s/journal/" SCRATCH, folder);
     char *path = esk_text_format("%s/space", holder);
     struct esk_file *file = nullptr;
     enum esk_err err = esk_folder_make(platform, holder, error);
@@ -185,7 +187,7 @@ struct orphans {
 
 static enum esk_err check_orphan(void *context, const char *name, bool is_folder) {
     const struct orphans *orphans = context;
-    if (!is_folder) {
+    if (!is_folder || strcmp(name, SCRATCH) == 0) {
         return ESK_OK;
     }
     char *path = esk_text_format("%s/%s", orphans->journals, name);
@@ -254,12 +256,30 @@ enum esk_err eski_remove_tree(struct esk_platform *platform, const char *path,
     return err == ESK_ERR_NOT_FOUND ? ESK_OK : err;
 }
 
+enum esk_err eski_remove_tree_atomically(struct esk_platform *platform, const char *parent,
+                                         const char *name, const char *scratch,
+                                         struct esk_error *error) {
+    ESK_CLEANUP_FREE char *folder = esk_text_format("%s/%s", parent, name);
+    ESK_CLEANUP_FREE char *renamed = esk_text_format("%s/%s", parent, scratch);
+    enum esk_err err = eski_remove_tree(platform, renamed, error); /* A crash may have left it. */
+    err = err ? err : esk_path_rename(platform, folder, renamed, error);
+    err = err ? err : esk_folder_sync(platform, parent, error);
+    if (err == ESK_OK) {
+        (void)eski_remove_tree(platform, renamed, error);
+    }
+    return err;
+}
+
 static enum esk_err clean_one(void *context, const char *name, bool is_folder) {
     struct cleaning *cleaning = context;
     char *end;
     unsigned long long layout = strtoull(name, &end, 10);
     if (!is_folder || end == name || *end != '-' || layout == cleaning->layout) {
         return ESK_OK;
+    }
+    if (cleaning->layout == 0) { /* eski_layout_check_fresh would refuse half a journal. */
+        return eski_remove_tree_atomically(cleaning->platform, cleaning->folder, name, SCRATCH,
+                                           cleaning->error);
     }
     enum esk_err err = remove_entry(cleaning, name, true);
     /* The number of an earlier layout is never used again, so the next start can retry. */

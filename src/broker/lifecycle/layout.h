@@ -58,3 +58,8 @@ bool eski_has_file(struct esk_platform *platform, const char *path);
 /* Removes a folder with its contents, if it exists. */
 enum esk_err eski_remove_tree(struct esk_platform *platform, const char *path,
                               struct esk_error *error);
+/* Renames the folder `name` in `parent` to `scratch` before it empties it, so that a crash leaves
+ * all of it or nothing under its name. The next call removes what is left of `scratch`. */
+enum esk_err eski_remove_tree_atomically(struct esk_platform *platform, const char *parent,
+                                         const char *name, const char *scratch,
+                                         struct esk_error *error);

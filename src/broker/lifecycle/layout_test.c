@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "broker/lifecycle/layout.h"
+#include "journal/journal_private.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -152,6 +153,30 @@ static void journals_of_other_layouts_go_and_nothing_else(void **state) {
     free(path);
 }
 
+/* The next start would take the evidence of a missing journal file for a loss. */
+static void a_failed_removal_of_a_first_journal_leaves_the_folder_new(void **state) {
+    struct fake_disk *disk = *state;
+    struct esk_error error;
+    uint8_t evidence[ESKI_EVIDENCE_BYTES];
+    eski_evidence_encode(&(struct eski_evidence){.sequence = 1}, evidence);
+    assert_int_equal(esk_folder_make(&disk->platform, "/data/journal", nullptr), ESK_OK);
+    for (uint64_t call = 1; disk->fail_in == 0; call++) {
+        make_journal(disk, "/data/journal/1-0");
+        assert_int_equal(esk_file_store(&disk->platform, "/data/journal/1-0/evidence",
+                                        esk_slice(evidence, sizeof(evidence)), nullptr),
+                         ESK_OK);
+        fake_disk_fail(disk, call, FAKE_ANY, ESK_ERR_IO);
+        (void)eski_layout_clean(&disk->platform, "/data", 0, &error);
+        if (disk->fail_in == 0 &&
+            !fake_disk_has(disk, "/data/journal/1-0/0000000000000001.journal")) {
+            assert_int_equal(eski_layout_check_fresh(&disk->platform, "/data", &error), ESK_OK);
+        }
+    }
+    disk->fail_in = 0;
+    assert_false(fake_disk_has(disk, "/data/journal/1-0"));
+    assert_false(fake_disk_has(disk, "/data/journal/0-0"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -162,6 +187,7 @@ int main(void) {
         TEST(numbers_that_would_divide_by_zero_are_refused),
         TEST(a_folder_without_identity_is_new_only_when_it_is_empty),
         TEST(journals_of_other_layouts_go_and_nothing_else),
+        TEST(a_failed_removal_of_a_first_journal_leaves_the_folder_new),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

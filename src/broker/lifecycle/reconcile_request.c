@@ -10,8 +10,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define FOLDER "%s/reconcile"
-#define REMOVED_FOLDER "%s/reconcile.done"
+#define NAME "reconcile"
+#define FOLDER "%s/" NAME
 #define NO_GAP "no-gap"
 #define WITHOUT_UPLOADS "without-uploads"
 #define LOST "lost-"
@@ -141,14 +141,8 @@ enum esk_err eski_reconcile_request_read(struct eski_reconciliation *work,
  * `no-gap` file, and the next start would create an offset gap. */
 enum esk_err eski_reconcile_request_remove(struct esk_broker *broker, struct esk_error *error) {
     struct esk_platform *platform = broker->options.platform;
-    ESK_CLEANUP_FREE char *folder = esk_text_format(FOLDER, broker->data_folder);
-    ESK_CLEANUP_FREE char *removed = esk_text_format(REMOVED_FOLDER, broker->data_folder);
-    enum esk_err err = eski_remove_tree(platform, removed, error); /* A crash may have left it. */
-    err = err ? err : esk_path_rename(platform, folder, removed, error);
-    err = err ? err : esk_folder_sync(platform, broker->data_folder, error);
-    if (err == ESK_OK) { /* Its files are empty, and the next request retries. */
-        (void)eski_remove_tree(platform, removed, error);
-    }
+    enum esk_err err =
+        eski_remove_tree_atomically(platform, broker->data_folder, NAME, NAME ".done", error);
     if (err == ESK_OK && broker->options.plan == nullptr) { /* A plan may still be repeated. */
         eski_resumed_logs_forget(platform, broker->data_folder);
     }
