@@ -4,7 +4,6 @@
 
 #include "base/hash.h"
 #include "broker/lifecycle/layout.h"
-#include "journal/journal_private.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -153,28 +152,40 @@ static void journals_of_other_layouts_go_and_nothing_else(void **state) {
     free(path);
 }
 
+static void store_text(struct fake_disk *disk, const char *path) {
+    assert_int_equal(esk_file_store(&disk->platform, path, esk_slice_text("text"), nullptr),
+                     ESK_OK);
+}
+
 /* The next start would take the evidence of a missing journal file for a loss. */
-static void a_failed_removal_of_a_first_journal_leaves_the_folder_new(void **state) {
+static void a_failure_never_leaves_half_of_a_first_journal(void **state) {
     struct fake_disk *disk = *state;
     struct esk_error error;
-    uint8_t evidence[ESKI_EVIDENCE_BYTES];
-    eski_evidence_encode(&(struct eski_evidence){.sequence = 1}, evidence);
     assert_int_equal(esk_folder_make(&disk->platform, "/data/journal", nullptr), ESK_OK);
     for (uint64_t call = 1; disk->fail_in == 0; call++) {
         make_journal(disk, "/data/journal/1-0");
-        assert_int_equal(esk_file_store(&disk->platform, "/data/journal/1-0/evidence",
-                                        esk_slice(evidence, sizeof(evidence)), nullptr),
-                         ESK_OK);
+        store_text(disk, "/data/journal/1-0/evidence");
         fake_disk_fail(disk, call, FAKE_ANY, ESK_ERR_IO);
         (void)eski_layout_clean(&disk->platform, "/data", 0, &error);
-        if (disk->fail_in == 0 &&
-            !fake_disk_has(disk, "/data/journal/1-0/0000000000000001.journal")) {
-            assert_int_equal(eski_layout_check_fresh(&disk->platform, "/data", &error), ESK_OK);
-        }
+        assert_int_equal(fake_disk_has(disk, "/data/journal/1-0/0000000000000001.journal"),
+                         fake_disk_has(disk, "/data/journal/1-0/evidence"));
     }
     disk->fail_in = 0;
     assert_false(fake_disk_has(disk, "/data/journal/1-0"));
     assert_false(fake_disk_has(disk, "/data/journal/0-0"));
+}
+
+static void a_half_removed_journal_leaves_the_folder_new(void **state) {
+    struct fake_disk *disk = *state;
+    struct esk_error error;
+    assert_int_equal(esk_folder_make(&disk->platform, "/data/journal", nullptr), ESK_OK);
+    make_journal(disk, "/data/journal/0-0");
+    store_text(disk, "/data/journal/0-0/0000000000000002.journal");
+    assert_int_equal(eski_layout_check_fresh(&disk->platform, "/data", &error), ESK_OK);
+    assert_int_equal(
+        esk_path_rename(&disk->platform, "/data/journal/0-0", "/data/journal/1-0", nullptr),
+        ESK_OK);
+    assert_int_equal(eski_layout_check_fresh(&disk->platform, "/data", &error), ESK_ERR_CORRUPT);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -187,7 +198,8 @@ int main(void) {
         TEST(numbers_that_would_divide_by_zero_are_refused),
         TEST(a_folder_without_identity_is_new_only_when_it_is_empty),
         TEST(journals_of_other_layouts_go_and_nothing_else),
-        TEST(a_failed_removal_of_a_first_journal_leaves_the_folder_new),
+        TEST(a_failure_never_leaves_half_of_a_first_journal),
+        TEST(a_half_removed_journal_leaves_the_folder_new),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
