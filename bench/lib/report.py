@@ -171,8 +171,11 @@ def readme_part(results: Results) -> str:
         [label, f"**{tables.number(headline['value'])}**{headline['unit']}", peer,
          tables.number(headline["beside"][peer]), tables.ratio_cell(headline, peer).split()[0]]
         for label, (_, headline, peer) in rows.items()))
+    higher = sum(each.ratio > 1.1 for each in rates)
+    lower = sum(each.ratio < 0.9 for each in rates)
     return str(TEXTS["verdict"]).format(
-        higher=sum(each.ratio > 1 for each in rates), count=len(rates), table=table,
+        higher=higher, lower=lower, equal=len(rates) - higher - lower, count=len(rates),
+        table=table,
         releases=tables.releases_of(origins).replace(", ", " and "),
         machines=" or ".join(sorted(set(map(hardware, origins)))))
 

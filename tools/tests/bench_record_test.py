@@ -307,11 +307,13 @@ if "--record" in sys.argv:
 def test_the_readme_counts_the_higher_rates_and_names_the_fastest_peer(files):
     report.record("first", {"headlines": [figure("a: rate", 6, "/s", {"slow": 1, "fast": 8}),
                                           figure("b: rate", 9, "/s", {"slow": 1}),
+                                          figure("c: rate", 21, "/s", {"slow": 20}),
                                           figure("b: memory", 1, " MB", {"slow": 9})]})
     report.record("mirror", {"headlines": []})
     text = report.README.read_text(encoding="utf-8")
     assert text.startswith("before\n") and text.endswith("<!-- end -->\nafter\n")
-    assert "faster in 1 of the 2\n" in text
+    assert "faster in 1 of the 3\n" in text
+    assert "within a tenth in 1, and slower in 1." in text
     assert "| Esker's worst: a | **6**/s | fast | 8 | 0.75 |\n" in text
 
 
