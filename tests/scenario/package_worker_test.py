@@ -226,3 +226,23 @@ def test_a_worker_that_is_cut_off_learns_that_its_lease_has_ended(broker, client
     program.wait_for_log("job jobs/0/0 may run again: its lease could not be renewed")
     program.run("finish", 0)
     assert program.events("end", 1)[0]["isLost"]
+
+
+def test_after_an_outage_no_take_overtakes_an_ack(broker, client, start, make_proxy):
+    """Such a take would get a finished job again, if its lease has ended."""
+    create_queue(client)
+    client.produce("jobs", *jobs(0, 1))
+    program = start((proxy := make_proxy(broker)).url)
+    refused, passed = [], []
+
+    def refuse_five_acks(exchange, forward):
+        if (exchange.action == "ack" or exchange.body.get("ack")) and len(refused) < 5:
+            refused.append(exchange)
+            return 503, {"error": "unavailable", "code": "UNAVAILABLE", "maybe_written": False}
+        passed.append(exchange.action)
+        return forward()
+
+    proxy.rule = refuse_five_acks
+    program.begin("work", "workers", "jobs")
+    assert program.values("end", 2) == [0, 1]
+    assert passed[:3] == ["take", "ack", "take"]

@@ -113,6 +113,9 @@ class Worker(Service[Job]):
                 pause = self._spawn(self._transport.pause(error, failures))
                 await asyncio.wait([pause, stop], return_when=asyncio.FIRST_COMPLETED)
                 failures += 1
+                # A take before the acks would get the same jobs again if their leases have ended.
+                while self._acks and not self._is_stopping:
+                    await asyncio.wait([*self._acks, stop], return_when=asyncio.FIRST_COMPLETED)
             await asyncio.sleep(0)  # Short jobs end now, and share the next take.
 
     async def _wait_for_stop(self) -> None:

@@ -127,6 +127,8 @@ export class Worker<T = unknown> extends Service {
       } catch (error) {
         this.#beginWaiting();
         await this.transport.pause(error, failures++, this.stopping.signal);
+        // A take before the acks would get the same jobs again if their leases have ended.
+        while (this.#acks.size && !this.isStopping) await waitFor(this.#acks, WAIT_MS);
       }
     }
   }

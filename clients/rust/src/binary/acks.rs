@@ -88,6 +88,14 @@ impl Acks {
         self.unsent.remove(self.unsent.iter().position(is_due)?)
     }
 
+    /// Ends the pauses of the unsent acks, and returns true, unless other acks are open too.
+    pub fn make_all_due(&mut self) -> bool {
+        let has_all =
+            self.unsent.iter().map(|ack| ack.jobs.len()).sum::<usize>() == self.open_count;
+        self.unsent.iter_mut().filter(|_| has_all).for_each(|ack| ack.hold = None);
+        has_all
+    }
+
     /// Removes as many acks as one take can carry, and returns them with their bytes.
     pub fn pop_for_take<R>(&mut self, link: &mut Link<R>) -> (Vec<Ack>, Vec<u8>) {
         let (mut acks, mut bytes) = (Vec::new(), Vec::new());

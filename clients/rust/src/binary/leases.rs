@@ -189,6 +189,10 @@ impl Leases {
         if count == 0 || link.is_full() || !self.hold.is_none_or(|hold| link.has_reached(hold)) {
             return;
         }
+        // After an outage, a take before the acks would get the jobs of ended leases again.
+        if self.failures > 0 && !self.acks.make_all_due() {
+            return;
+        }
         let may_carry = !(self.is_waiting && self.is_drained)
             && self.old_connection != Some(link.client.lost_connections);
         let (acks, bytes) = if may_carry { self.acks.pop_for_take(link) } else { <_>::default() };

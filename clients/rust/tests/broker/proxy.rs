@@ -8,6 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub struct State {
     /// The next answer with this opcode is replaced by the end of its connection.
     pub lost_answer: Option<u8>,
+    /// Every request is replaced by the end of its connection.
+    pub loses_requests: bool,
     /// Only so many more answers pass, and later ones wait.
     pub answers_left: Option<u32>,
     /// Each answer takes so long.
@@ -75,7 +77,9 @@ impl Proxy {
             bytes.resize(4 + u32::from_be_bytes(bytes[..4].try_into().unwrap()) as usize, 0);
             from.read_exact(&mut bytes[4..])?;
             let (mut state, opcode) = (self.state(), bytes[8]);
-            if opcode < 0x80 {
+            if opcode < 0x80 && state.loses_requests {
+                return Ok(());
+            } else if opcode < 0x80 {
                 state.opcodes.push(opcode);
                 state.last_request.clone_from(&bytes);
             } else if state.lost_answer.take_if(|lost| *lost == opcode).is_some() {

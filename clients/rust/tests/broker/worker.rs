@@ -151,6 +151,35 @@ fn a_lost_job_does_not_end_the_renewals_of_its_lease() {
     block_on(kept.accept()).unwrap();
 }
 
+/// The pauses between attempts are random, so one worker might pass by chance.
+#[test]
+fn a_job_that_ends_during_an_outage_is_not_taken_again() {
+    let proxy = Proxy::start();
+    let topics = [0, 1, 2, 3, 4, 5, 6, 7].map(|number| format!("outage-{number}"));
+    let workers = topics.each_ref().map(|topic| {
+        http(&format!("PUT /groups/{topic}/queue"), &format!(r#"{{"topic":"{topic}"}}"#));
+        fill(topic, 0, 2);
+        let mut worker =
+            Worker::connect(&proxy.address, ClientOptions::default(), topic, topic).unwrap();
+        (worker.concurrency, worker.lease) = (Some(1), Some(Duration::from_secs(3)));
+        let job = next(&mut worker, 0, 1);
+        (worker, job)
+    });
+    proxy.state().loses_requests = true;
+    let threads = workers.map(|(mut worker, job)| {
+        std::thread::spawn(move || {
+            let reply = job.accept();
+            drop(next(&mut worker, 1, 1));
+            block_on(reply).unwrap();
+        })
+    });
+    for topic in &topics {
+        until(|| http(&format!("GET /groups/{topic}/jobs/{topic}/0/0"), "").contains("waiting"));
+    }
+    proxy.state().loses_requests = false;
+    threads.into_iter().for_each(|thread| thread.join().unwrap());
+}
+
 #[test]
 fn the_late_answer_to_a_renewal_hides_no_loss() {
     let proxy = Proxy::start();
