@@ -93,3 +93,20 @@ def test_a_node_of_the_previous_release_joins_through_an_upgraded_member(make_cl
     cluster.settle()
     cluster.add("--join", new.cluster_address, program=previous)
     assert len(cluster.settle().running) == 3
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_the_previous_release_refuses_a_single_broker_s_data(make_broker, previous, is_upgraded):
+    """It would ignore a queue's order, and take a postponed job for damage."""
+    broker = make_broker(start=False)
+    broker.program = previous if is_upgraded else None
+    broker.start().client().create_topic("t")
+    broker.client().produce("t", "kept")
+    broker.stop()
+    broker.program = None
+    broker.start().stop()
+    broker.program = previous
+    assert broker.start("--accept-data-loss", ready=False).wait_exit() != 0
+    assert broker.events("failed", code="VERSION")
+    broker.program = None
+    assert broker.start().client().values("t") == ["kept"]

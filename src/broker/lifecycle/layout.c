@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "journal/journal.h"
+#include "model/feature_level.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,9 +12,11 @@
 
 /* The fields of esker.meta are: magic, version, layout, journal count, offset partitions and node.
  * Version 2, which only cluster nodes write, adds the cluster uuid, the catalogue replica and
- * flags. The file ends with a CRC-32C of all preceding bytes. */
+ * flags. Version 3, which only single brokers write, adds the feature level instead. The file ends
+ * with a CRC-32C of all preceding bytes. */
 #define META_MAGIC 0x45534b4du /* "ESKM" */
-#define META_VERSION 2u
+#define META_VERSION_OF_NODE 2u
+#define META_VERSION 3u
 #define META_BYTES_MAX 60
 /* No layout has the number 0, so this folder in `journal` never has anything to keep. */
 #define SCRATCH "0-0"
@@ -77,11 +80,12 @@ static enum esk_err parse(const char *path, struct esk_slice bytes, struct eski_
     layout->journal_count = esk_read_u32(&reader);
     layout->offset_partitions = esk_read_u32(&reader);
     layout->node = esk_read_u32(&reader);
-    bool is_of_node = version == META_VERSION;
+    bool is_of_node = version == META_VERSION_OF_NODE;
     uint64_t uuid_high = is_of_node ? esk_read_u64(&reader) : 0;
     layout->cluster = esk_uuid(uuid_high, is_of_node ? esk_read_u64(&reader) : 0);
     layout->catalogue_replica = is_of_node ? esk_read_u64(&reader) : 0;
     layout->is_refounding = is_of_node && esk_read_u32(&reader) != 0;
+    layout->level = version == META_VERSION ? esk_read_u32(&reader) : 0;
     uint32_t crc = esk_read_u32(&reader);
     if (!reader.failed && magic == META_MAGIC && (version == 0 || version > META_VERSION)) {
         return esk_fail(error, ESK_ERR_VERSION,
@@ -94,6 +98,12 @@ static enum esk_err parse(const char *path, struct esk_slice bytes, struct eski_
         layout->offset_partitions == 0) {
         return esk_fail(error, ESK_ERR_CORRUPT,
                         "%s is damaged (%zu bytes); see docs/guides/recovery.md", path, bytes.size);
+    }
+    if (layout->level > esk_feature_level()) {
+        return esk_fail(error, ESK_ERR_VERSION,
+                        "%s has feature level %u; this program knows level %u, so run the release "
+                        "that wrote the file",
+                        path, layout->level, esk_feature_level());
     }
     return ESK_OK;
 }
@@ -120,7 +130,7 @@ enum esk_err eski_layout_store(struct esk_platform *platform, const char *folder
     bool is_of_node = !esk_uuid_is_none(layout->cluster.bytes);
     struct esk_writer writer = esk_writer(bytes, sizeof(bytes));
     esk_write_u32(&writer, META_MAGIC);
-    esk_write_u32(&writer, is_of_node ? META_VERSION : 1);
+    esk_write_u32(&writer, is_of_node ? META_VERSION_OF_NODE : META_VERSION);
     esk_write_u64(&writer, layout->layout);
     esk_write_u32(&writer, layout->journal_count);
     esk_write_u32(&writer, layout->offset_partitions);
@@ -129,6 +139,8 @@ enum esk_err eski_layout_store(struct esk_platform *platform, const char *folder
         esk_write_bytes(&writer, esk_slice(layout->cluster.bytes, ESK_UUID_BYTES));
         esk_write_u64(&writer, layout->catalogue_replica);
         esk_write_u32(&writer, layout->is_refounding);
+    } else {
+        esk_write_u32(&writer, esk_feature_level());
     }
     esk_write_u32(&writer, esk_crc32c(0, bytes, esk_writer_size(&writer)));
     ESK_CLEANUP_FREE char *path = esk_text_format("%s/esker.meta", folder);

@@ -21,6 +21,9 @@ struct eski_layout {
     /* The catalogue replica id that this node got when it joined; 0 if it founded the cluster. */
     uint64_t catalogue_replica;
     bool is_refounding;
+    /* The feature level of a standalone broker's data, or 0 if the file names none. Storing writes
+     * this release's. A cluster has its level in the catalogue. */
+    uint32_t level;
 };
 
 /* Creates the folder if it is missing, and locks it. Returns ESK_ERR_CONFLICT if another broker

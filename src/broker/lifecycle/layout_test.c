@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "broker/lifecycle/layout.h"
+#include "model/feature_level.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,7 +13,7 @@
 #include <cmocka.h>
 
 #define META "/data/esker.meta"
-#define META_BYTES 32
+#define META_BYTES 36
 
 static const struct eski_layout layout = {
     .layout = 0x0102030405060708, .journal_count = 3, .offset_partitions = 16, .node = 1};
@@ -45,29 +46,58 @@ static void store(struct fake_disk *disk) {
     assert_false(fake_disk_dirty(disk, "/data"));
 }
 
-static void an_identity_comes_back_and_has_its_golden_bytes(void **state) {
-    struct fake_disk *disk = *state;
-    static const uint8_t golden[META_BYTES - 4] = {'E', 'S', 'K', 'M', 0, 0, 0, 1, 1, 2,
-                                                   3,   4,   5,   6,   7, 8, 0, 0, 0, 3,
-                                                   0,   0,   0,   16,  0, 0, 0, 1};
+/* Replaces the file's last four bytes by the checksum of the others. */
+static void sign(struct fake_node *node) {
+    esk_store_u32(node->bytes + node->size - 4, esk_crc32c(0, node->bytes, node->size - 4));
+}
+
+static void assert_loads(struct fake_disk *disk, uint32_t level) {
     struct eski_layout found;
-    store(disk);
     assert_int_equal(load(disk, &found), ESK_OK);
     assert_true(found.layout == layout.layout);
     assert_int_equal(found.journal_count, layout.journal_count);
     assert_int_equal(found.offset_partitions, layout.offset_partitions);
     assert_int_equal(found.node, layout.node);
+    assert_int_equal(found.level, level);
+}
+
+static void an_identity_comes_back_and_has_its_golden_bytes(void **state) {
+    struct fake_disk *disk = *state;
+    static const char golden[] = "ESKM\0\0\0\3\1\2\3\4\5\6\7\10\0\0\0\3\0\0\0\20\0\0\0\1";
+    store(disk);
+    assert_loads(disk, ESK_FEATURE_LEVEL);
     const struct fake_node *node = fake_find(disk, META);
     assert_int_equal(node->size, META_BYTES);
-    assert_memory_equal(node->bytes, golden, sizeof(golden));
-    assert_int_equal(esk_load_u32(node->bytes + 28), esk_crc32c(0, golden, sizeof(golden)));
+    assert_memory_equal(node->bytes, golden, sizeof(golden) - 1);
+    assert_int_equal(esk_load_u32(node->bytes + 28), ESK_FEATURE_LEVEL);
+    assert_int_equal(esk_load_u32(node->bytes + 32), esk_crc32c(0, node->bytes, 32));
+}
+
+static void version_1_has_no_feature_level(void **state) {
+    struct fake_disk *disk = *state;
+    static const char golden[] = "ESKM\0\0\0\1\1\2\3\4\5\6\7\10\0\0\0\3\0\0\0\20\0\0\0\1....";
+    assert_int_equal(
+        esk_file_store(&disk->platform, META, esk_slice(golden, sizeof(golden) - 1), nullptr),
+        ESK_OK);
+    sign(fake_find(disk, META));
+    assert_loads(disk, 0);
+}
+
+static void a_higher_feature_level_is_refused(void **state) {
+    struct fake_disk *disk = *state;
+    struct eski_layout found;
+    store(disk);
+    esk_store_u32(fake_find(disk, META)->bytes + 28, ESK_FEATURE_LEVEL + 1);
+    sign(fake_find(disk, META));
+    assert_int_equal(load(disk, &found), ESK_ERR_VERSION);
 }
 
 static void the_identity_of_a_node_names_its_cluster(void **state) {
     struct fake_disk *disk = *state;
     static const char golden[] = "ESKM\0\0\0\2\1\2\3\4\5\6\7\10\0\0\0\3\0\0\0\20\0\0\0\4"
                                  "\0\0\0\0\0\0\0\5\0\0\0\0\0\0\0\6\0\0\0\7\0\0\0\4\0\0\0\1";
-    const struct eski_layout member = {layout.layout, 3, 16, 4, esk_uuid(5, 6), 0x700000004, true};
+    const struct eski_layout member = {layout.layout,  3,           16,   4,
+                                       esk_uuid(5, 6), 0x700000004, true, 0};
     struct eski_layout found;
     struct esk_error error;
     assert_int_equal(eski_layout_store(&disk->platform, "/data", &member, &error), ESK_OK);
@@ -86,7 +116,7 @@ static void every_flipped_bit_and_every_other_length_is_refused(void **state) {
     struct fake_node *node = fake_find(disk, META);
     for (unsigned bit = 0; bit < 8 * META_BYTES; bit++) {
         node->bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        bool version = bit / 8 >= 4 && bit / 8 < 8;
+        bool version = bit / 8 >= 4 && bit / 8 < 8 && esk_load_u32(node->bytes + 4) > 3;
         assert_int_equal(load(disk, &found), version ? ESK_ERR_VERSION : ESK_ERR_CORRUPT);
         node->bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
@@ -106,7 +136,7 @@ static void numbers_that_would_divide_by_zero_are_refused(void **state) {
     for (unsigned at = 16; at <= 20; at += 4) {
         uint32_t before = esk_load_u32(node->bytes + at);
         esk_store_u32(node->bytes + at, 0);
-        esk_store_u32(node->bytes + 28, esk_crc32c(0, node->bytes, 28));
+        sign(node);
         assert_int_equal(load(disk, &found), ESK_ERR_CORRUPT);
         esk_store_u32(node->bytes + at, before);
     }
@@ -193,6 +223,8 @@ static void a_half_removed_journal_leaves_the_folder_new(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_identity_comes_back_and_has_its_golden_bytes),
+        TEST(version_1_has_no_feature_level),
+        TEST(a_higher_feature_level_is_refused),
         TEST(the_identity_of_a_node_names_its_cluster),
         TEST(every_flipped_bit_and_every_other_length_is_refused),
         TEST(numbers_that_would_divide_by_zero_are_refused),

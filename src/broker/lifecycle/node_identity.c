@@ -19,6 +19,17 @@ enum esk_err eski_node_identity_store(const struct esk_broker *broker, struct es
     return eski_layout_store(broker->options.platform, broker->data_folder, &layout, error);
 }
 
+enum esk_err eski_node_identity_raise_level(const struct esk_broker *broker,
+                                            const struct eski_layout *loaded,
+                                            struct esk_error *error) {
+    if (!esk_uuid_is_none(broker->uuid.bytes) || loaded->level == esk_feature_level() ||
+        broker->options.plan != nullptr) {
+        return ESK_OK;
+    }
+    const enum esk_err err = eski_node_identity_store(broker, error);
+    return err == ESK_ERR_NO_SPACE ? ESK_OK : err;
+}
+
 static enum esk_err begin_refounding(struct esk_broker *broker, struct eski_layout layout,
                                      struct esk_error *error) {
     ESK_ASSERT(broker->options.network == nullptr);

@@ -779,5 +779,6 @@ enum esk_err eski_layout_recover(struct esk_broker *broker, struct esk_error *er
     if (err != ESK_OK) {
         return err;
     }
-    return eski_node_state_renew(broker, error);
+    err = eski_node_identity_raise_level(broker, &layout, error);
+    return err != ESK_OK ? err : eski_node_state_renew(broker, error);
 }

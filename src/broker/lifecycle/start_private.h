@@ -31,6 +31,11 @@ enum esk_err eski_node_identity_found_cluster(struct esk_broker *broker, struct 
 enum esk_err eski_node_identity_end_refounding(struct esk_broker *broker, struct esk_error *error);
 /* Writes esker.meta with the broker's identity and layout. */
 enum esk_err eski_node_identity_store(const struct esk_broker *broker, struct esk_error *error);
+/* Makes older releases refuse a standalone broker's data, which uses this release's formats from
+ * now on. `loaded` is what esker.meta had at the start. A full disk leaves it to the next start. */
+enum esk_err eski_node_identity_raise_level(const struct esk_broker *broker,
+                                            const struct eski_layout *loaded,
+                                            struct esk_error *error);
 
 /* --- Another cluster that expects a member at this node's address (other_cluster.c) --- */
 /* Implements other_cluster_called of struct esk_cluster_events. */
