@@ -16,7 +16,8 @@
 #include <stdlib.h>
 
 #define REMEDY "set force (esk: --force)"
-#define SPARE "let the workers finish them, use default_retention_ms, which spares them"
+#define SPARE "give each topic default_retention_ms, which spares them"
+#define FINISH "let the workers finish them"
 
 /* The limits of a topic that the change tightens. The others are -1. */
 struct limits {
@@ -103,14 +104,14 @@ static struct esk_unread unfinished_of(const struct place *place, struct esk_off
 /* Returns which of the place's jobs are at risk and what to do, or nullptr if none is. */
 static const char *risk_of(const struct place *place, struct esk_unread unfinished) {
     if (place->limits.compacts && unfinished.records > 0) {
-        return "unfinished jobs, which compaction deletes if a later record has their key; let the "
-               "workers finish them";
+        return "unfinished jobs, which compaction deletes if a later record has their key; " FINISH;
     }
     if (unfinished.retention_percent >= 100) {
-        return "unfinished jobs that this retention would delete; " SPARE;
+        return "unfinished jobs that this retention would delete; " FINISH ", " SPARE;
     }
     return unfinished.records > 0 && place->has_delays
-               ? "delayed jobs, which this retention may delete even if they are not due; " SPARE
+               ? "delayed jobs, which this retention may delete even if they are not due; " FINISH
+                 ", " SPARE
                : nullptr;
 }
 
@@ -150,7 +151,7 @@ static void on_possible_delays(struct esk_hold_query *delays) {
             query->start_offset < query->offset) {
             refuse(job,
                    "unfinished jobs that may be delayed, and that this retention may delete before "
-                   "they are due; try again later, use default_retention_ms, which spares them",
+                   "they are due; try again later, " SPARE,
                    nullptr, query->topic);
             return;
         }
