@@ -130,10 +130,12 @@ def write_named(run, log):
 def send_repeatable(run, log, body, record, may_refuse=None):
     """Sends a record that may be stored already. A duplicate must be in the log, or trimmed."""
     path = f"/topics/{log.topic}/produce"
+    if not may_refuse and 0 <= record.offset < log.start:
+        may_refuse = "sequence too low"  # A recovery cannot tell a trimmed record from a lost one.
     if not (answer := run.site.call("POST", path, body, run.site.leader(log), may_refuse)):
         return False
     [result] = answer["results"]
-    offset = result["offset"]
+    offset = record.offset = result["offset"]
     if not result.get("duplicate"):
         append(run, log, [copy.copy(record)], offset)
     elif offset >= log.start and offset not in log.holes:
