@@ -33,6 +33,7 @@ LOSS_SEEDS = {
     1002: {"accepted_plans", "lost_copies", "lost_last_objects"},
     1062: {"lost_last_objects", "rewritten_repeats"},  # The lost object's batches are still cached.
     1119: {"accepted_plans"},  # Only the lost replicas have the survivor's damaged records.
+    703687715: {"accepted_plans"},  # Two aborted transactions share the only lost offset.
 }
 
 first, _, last = os.environ.get("ESKER_MODEL_SEEDS", "").partition("-")

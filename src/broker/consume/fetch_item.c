@@ -156,13 +156,20 @@ static bool ends_records(const struct esk_fetch_item *item, const struct esk_bat
 
 /* A recovery may keep the records of an aborted transaction but lose its marker, whose offset then
  * lies in a gap. A consumer would drop the producer's later records too, so it gets a new marker
- * for each such transaction in the gap that ends at `end`. Returns false if one does not fit. */
+ * for each such transaction in the gap that ends at `end`. Returns false if the item must end
+ * before the next marker. */
 static bool take_lost_markers(struct esk_fetch_item *item, uint64_t end) {
     struct esk_aborted ahead = esk_aborted_view(&item->shard_fetch->aborted, item->offset);
     bool fits = true;
     for (size_t i = 0; item->shard_fetch->fetch->ends_at_stable && fits && i < ahead.count &&
                        ahead.ranges[i].marker_offset < end;
          i++) {
+        /* Two transactions share an offset if too few were lost, and a client may skip a second
+         * batch there. The next fetch lists neither of them as aborted, and so needs no marker. */
+        if (ahead.ranges[i].marker_offset < item->offset) {
+            fits = item->shard_fetch->may_wait = false;
+            break;
+        }
         struct esk_block *marker =
             esk_marker_batch(&(struct esk_marker){.producer_id = ahead.ranges[i].producer_id}, -1);
         esk_batch_patch(marker->data, (int64_t)ahead.ranges[i].marker_offset, -1);
