@@ -31,7 +31,7 @@ LOSS_SEEDS = {
     41: {"plans"},  # A segment is truncated.
     42: {"lost_files", "lost_objects", "lost_volumes"},
     1002: {"accepted_plans", "lost_copies", "lost_last_objects"},
-    1062: {"lost_last_objects", "rewritten_repeats"},  # The lost object's batches are still cached.
+    1062: {"lost_last_objects"},  # The lost object's batches are still cached.
     1119: {"accepted_plans"},  # Only the lost replicas have the survivor's damaged records.
     703687715: {"accepted_plans"},  # Two aborted transactions share the only lost offset.
 }
