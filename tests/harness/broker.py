@@ -45,7 +45,10 @@ def has_test_hooks():
 @functools.cache
 def needs_join(program):
     """Release 0.11 founds a cluster without --join, and refuses a list of only its own address."""
-    return b"so this node needs --join" in pathlib.Path(program).read_bytes()
+    path = pathlib.Path(program)
+    if path.parent.name == "emulated":  # That is a script, which starts the emulator.
+        path = path.parents[1] / path.name
+    return b"so this node needs --join" in path.read_bytes()
 
 
 def esk_binary():
