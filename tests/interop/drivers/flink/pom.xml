@@ -14,7 +14,7 @@
     <dependency>
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-connector-base</artifactId>
-      <version>2.3.1</version>
+      <version>2.3.0</version> <!-- Maven Central has no 2.3.1 of it. -->
     </dependency>
     <dependency>
       <groupId>org.apache.flink</groupId>
