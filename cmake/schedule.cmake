@@ -3,12 +3,15 @@
 # Both CMake and CTest read this file.
 
 # The only Python tests of `./do test`. They cover the HTTP and binary page, the reference of
-# Kafka's wire format, and each feature. All others get the label `check`, for `./do check`.
+# Kafka's wire format, and most features. All others get the label `check`, for `./do check`.
 set(ESK_FIRST_SCENARIOS http_api http_input keys quotas tls cors groups producers cleaning schemas
     raft metrics es01_protocol es01_records es01_keys client_library atlas_routes kafka_agreed
-    readme transactions safe_queue redrive tail record_search acl_tools backup mirror tier_folder
-    erase esk_tool stored_data cluster_protocols oidc delayed_jobs system_libraries)
+    readme transactions safe_queue redrive tail record_search acl_tools backup mirror
+    erase esk_tool cluster_protocols oidc delayed_jobs system_libraries)
 list(TRANSFORM ESK_FIRST_SCENARIOS PREPEND scenario.)
+# These unit tests take the most CPU time, so they get that label too.
+set(ESK_COSTLY_TESTS server.http.reservation partition.shard.replicas_election
+    partition.shard.replicas_full partition.shard.producer_state journal.random)
 # Python tests have the marker `slow` instead.
 set(ESK_SLOW_TESTS bench.es01_http server.connection.tls)
 # The longest tests start first, so that none of them runs alone at the end.
@@ -33,6 +36,8 @@ function(esk_schedule name timeout_s)
         list(APPEND labels slow)
     elseif(name MATCHES "\\.hooks$")
         list(APPEND labels hooks)
+    elseif(name IN_LIST ESK_COSTLY_TESTS)
+        list(APPEND labels check)
     endif()
     set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} LABELS "${labels}")
     if(name IN_LIST ESK_LONG_TESTS)
